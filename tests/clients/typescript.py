@@ -36,7 +36,7 @@ NODE = os.environ.get("NODE", shutil.which("node") or "node")
 # Only npm needs a machine's extra CAs. Parsing them can take three quarters of the start of Node.js.
 NO_EXTRA_CAS = {"NODE_EXTRA_CA_CERTS": ""}
 # A file may import only from its own directory and from those before it. The entry points are in ".".
-LAYERS = ["common", "compat", "transport", "session", "services", "managed", "stores", "fixture", "."]
+LAYERS = ["common", "transport", "session", "services", "managed", "stores", "fixture", "."]
 WITHOUT_SESSIONS = ["faults", "http", "mocked", "stopping"]
 TOKEN = "cot_tests_" + secrets.token_hex(32)
 printing = threading.Lock()

@@ -7,7 +7,7 @@ import {
 } from "./harness.js";
 import { committed, delivery, mockNode, POLL, QUEUES, RESULTS } from "./session-mock.js";
 
-const [ADD, PUT] = ["POST queues", "PUT values"];
+const [ADD, PUT] = ["POST queue-batches", "PUT values"];
 /** The scripted node uses each message as its entry's id. */
 const accept = (call) => call.reply({ ids: call.body.entries.map((e) => parseInt(e.message)) }, 10);
 

@@ -21,7 +21,7 @@ await test("a failure has its type, frames and causes", async (use) => {
   const [fetched, rendered, rejected, retried, object] = await resultsOf(use, [
     new TypeError("fetch failed", { cause: refused }), cycle, new Reject("no", { cause: 7 }),
     new Retry("later"), { status: 502 },
-  ], { postponements: 0 });
+  ]);
   assert.deepEqual([fetched.failure, ...fetched.failure.causes].map((one) => one.message),
     ["fetch failed", "AggregateError", "IPv6", "IPv4"]);
   assert.deepEqual([rendered.failure.type, rendered.failure.causes], ["RenderError", []]);
@@ -42,7 +42,7 @@ await test("any thrown value becomes a small, well-formed result", async (use) =
     name: text(), stack: `\n    at ${text()}`, cause: depth > 0 ? error(depth - 1) : pick(odd),
   }, pick([{}, { message: { code: 1 } }, { errors: [proxy, ...odd] }]));
   const errors = [...odd, proxy, ...Array.from({ length: 30 }, () => error(pick([0, 12])))];
-  for (const { message, failure } of await resultsOf(use, errors, { postponements: 0 })) {
+  for (const { message, failure } of await resultsOf(use, errors)) {
     const texts = [failure, ...failure.causes].flatMap((one) => [one.type, one.message, one.stack]);
     assert(failure.causes.length <= 8 && Buffer.byteLength(texts.join("")) <= 16 << 10);
     assert.doesNotMatch([message, ...texts].join(" "), /\p{Cs}|\[object Object\]/u);
@@ -50,19 +50,19 @@ await test("any thrown value becomes a small, well-formed result", async (use) =
 });
 
 await test("a postponement's delay is rounded up, and must be a number", async (use) => {
-  const [{ what, pause_ms }] = await resultsOf(use, [new Postpone(1.5)], { postponements: 0 });
+  const [{ what, pause_ms }] = await resultsOf(use, [new Postpone(1.5)]);
   assert.deepEqual([what, pause_ms], ["postpone", 2]);
   assert.throws(() => new Postpone("soon"), { code: "bad_argument" });
 });
 
 await test("the log and onError identify the entry", async (use) => {
   const error = new TypeError("fetch\x1b[2J\nfailed", { cause: new Error("ECONNREFUSED") });
-  const [[line, { detail }]] = await warningsOf(() => resultsOf(use, [error], {}, {}));
+  const [[line, { detail }]] = await warningsOf(() => resultsOf(use, [error], {}));
   assert.equal(line, 'error in the handler for {"queue":"q","id":0,"attempt":1}: ' +
     "TypeError: fetch\\x1b[2J\\x0afailed");
   assert.match(detail, /^ +at .*failures\.js.*\nCaused by: Error: ECONNREFUSED\n +at /s);
   const reports = [];
-  await resultsOf(use, [error], {}, { onError: (...report) => reports.push(report) });
+  await resultsOf(use, [error], { onError: (...report) => reports.push(report) });
   assert.deepEqual(reports, [[error, { queue: "q", id: 0, attempt: 1 }]]);
 });
 

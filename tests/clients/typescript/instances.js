@@ -23,7 +23,7 @@ await test("the session lasts until the application's exit listeners have finish
   await eventually(async () => await cluster.values.get("exiting") === undefined);
 });
 
-await test("workers accept numbers from the environment, as in 0.3.0", async (use) => {
+await test("workers accept numbers from the environment", async (use) => {
   use(await cluster.queue("numeric").work(String, { concurrency: "12" }));
   assert.equal((await cluster.queue("numeric").info()).places, 12);
   const [journal, batch] = [cluster.journal("numeric"), gate()];

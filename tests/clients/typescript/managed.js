@@ -90,8 +90,8 @@ await test("errors say what to change", async (use) => {
   await refuses({ client: { seeds: [] } }, /no option 'seeds'/);
   await refuses({ data: top }, /data is set but seeds is not/);
   await refuses(single("refused", { client: { application: "a/b" } }), /application name/);
-  const path = useScript(use, "echo \"coterie has no command 'attach'\" >&2; exit 2");
-  await assert.rejects(start(), { code: "unavailable", message: /no command.*0\.5\.0 or later/ });
+  const path = useScript(use, "echo 'bad usage' >&2; exit 2");
+  await assert.rejects(start(), { code: "unavailable", message: /status 2 \(bad usage\)/ });
   rmSync(path);
   await assert.rejects(start(), { code: "unavailable", message: /cannot run .*COTERIE_BIN/ });
   await eventually(() => commands().length === 0);

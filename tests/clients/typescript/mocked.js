@@ -34,25 +34,23 @@ const textOf = (all) => all.map((line) => `${JSON.stringify(line)}\n`).join("");
 const json = (value) => (response) => response.end(JSON.stringify(value));
 const lines = (...all) => (response) => response.write(textOf(all));
 const linesAndCut = (...all) => (response) => response.end(textOf(all));
-const problem = (status, code, detail) => (response) => {
+const problem = (status, code) => (response) => {
   response.writeHead(status, { "Content-Type": "application/problem+json" });
-  response.end(JSON.stringify({ status, code, repeat: "no", title: code, detail }));
+  response.end(JSON.stringify({ status, code, repeat: "no", title: code }));
 };
 const END = { type: "end", error: null };
 const HELD = { type: "held", fence: "7", valid_ms: 1e6, at_ms: 0 };
 
-await timingTest("a feed of members restarts with a snapshot, or needs a new node", async (use) => {
+await timingTest("a feed of members restarts with a snapshot", async (use) => {
   const member = { name: "a", broken_links: [{ one_way: true }] };
-  const old = problem(400, "bad_argument", "unknown parameter or field 'watch'");
   const empty = { type: "members", items: [] };
   const first = linesAndCut(empty, { type: "member", change: "joined", member });
-  const feed = (await mock(use, first, linesAndCut(empty), old)).cluster.watchMembers();
+  const feed = (await mock(use, first, lines(empty))).cluster.watchMembers();
   assert.deepEqual(await take(feed, 3), [
     { type: "snapshot", members: [] },
     { type: "joined", member: { name: "a", brokenLinks: [{ oneWay: true }] } },
     { type: "snapshot", members: [] },
   ]);
-  await assert.rejects(feed.next(), /watchMembers: upgrade all nodes to 0\.5\.0/);
 });
 
 await test("a node that never answers", async (use) => {

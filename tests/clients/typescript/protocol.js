@@ -28,6 +28,53 @@ await test("a fallback warns once", async (use) => {
   assert.match(fallbackWarnings.join("\n"), /^.* does not support sessions .*$/);
 });
 
+/** Returns a function that makes the client check its fallbacks, as it does every 30 seconds. */
+function captureCheck(use) {
+  const original = globalThis.setInterval;
+  let check;
+  globalThis.setInterval = (callback, ms) =>
+    original(ms === 30_000 ? (check = callback) : callback, ms);
+  use({ [Symbol.asyncDispose]: () => void (globalThis.setInterval = original) });
+  return () => check();
+}
+
+await test("a worker moves to a session once its node is no longer gossip-only", async (use) => {
+  const check = captureCheck(use);
+  const node = await mockNode(use, {
+    ...QUEUES,
+    "POST work/queues": (call) => call.line({ type: "ready", ticket: "w.0" }),
+    "POST results"(call) {
+      node.seen("POST work/queues").at(-1).response.end('{"type":"end"}\n');
+      call.reply({});
+    },
+  });
+  const grant = node.routes["POST sessions"];
+  node.routes["POST sessions"] = (call) => call.refuse(404, "not_found", "no");
+  await (await node.connect()).queue("q").work(String);
+  node.routes["POST sessions"] = grant;
+  check();
+  await node.publish(10, { work: [delivery(1)] });
+  assert.equal((await eventually(() => node.results().t1)).what, "done");
+  await node.publish(11);
+});
+
+await test("a cache keeps its stream until a check finds leases", async (use) => {
+  const [check, LEASES] = [captureCheck(use), "POST leases/caches"];
+  const node = await mockNode(use, {
+    [LEASES]: (call) => call.refuse(404, "not_found", "no"),
+    "GET caches": (call) => call.line({ type: "reset" }),
+  });
+  const cache = await (await node.connect()).loadingCache("c", String);
+  await eventually(async () => (await cache.get(1)) === cache.peek(1));
+  await eventually(() => (check(), node.seen(LEASES).length > 3));
+  assert.equal(cache.peek(1), "1");
+  node.routes[LEASES] = (call) => call.body.caches[0].leases.length > 0 ||
+    call.reply({ items: [{ lease: "1", position: 1, valid_ms: TTL_MS, invalidated: [] }] });
+  await eventually(() => (check(), node.seen("GET caches").every((call) => !call.isOpen())));
+  await eventually(async () => (await cache.get(2)) === cache.peek(2));
+  assert.equal(cache.peek(1), undefined);
+});
+
 await test("a session is renewed at once after its poll has reconnected", async (use) => {
   const node = await mockNode(use);
   await (await node.connect()).instance.register();
@@ -117,14 +164,14 @@ await test("with lazyConnect, a worker and a feed outlast the call timeout", asy
 
 await test("an empty key is no key, and an indeterminate write keeps its key", async (use) => {
   const node = await mockNode(use, {
-    "POST queues": committed({ ids: [1] }),
-    "POST journals": (call) => call.handle === "h1"
+    "POST queue-batches": committed({ ids: [1] }),
+    "POST journal-batches": (call) => call.handle === "h1"
       ? call.refuse(410, "session_ended", "no")
       : call.refuse(403, "not_allowed", "no"),
   });
   const cluster = await node.connect();
   await cluster.queue("q").addAll([{ message: "m", key: "" }], { key: "" });
-  const [{ body, sequence }] = node.seen("POST queues");
+  const [{ body, sequence }] = node.seen("POST queue-batches");
   assert.deepEqual([body.entries, sequence], [[{ message: "m" }], "1 0 0 automatic"]);
   const appended = cluster.journal("j").append("m", { key: "k" });
   await assert.rejects(appended, { code: "indeterminate", key: "k" });
@@ -142,15 +189,15 @@ await test("a wait for an entry continues without a quorum, and can be cancelled
   await assert.rejects(queue.wait(1, { signal: stop.signal }), /enough/);
 });
 
-await test("an older node is told to raise the maximum for a long backoff", async (use) => {
-  const node = await mockNode(use, {
-    "PUT queues": (call) => call.reply({ ...call.body, attempts: 1 }, 10),
-  });
-  const queue = (await node.connect()).queue("q");
-  const maximumOf = async (settings) => (await queue.configure(settings)).longestPauseMs;
-  assert.equal(await maximumOf({ pauseMs: 86_400_000 }), 86_400_000);
-  assert.equal(await maximumOf({ pauseMs: 86_400_000, longestPauseMs: 1e9 }), 1e9);
-  assert.equal(await maximumOf({ pauseMs: 1_000 }), undefined);
+await test("a low feature level fails the call at once, and causes no fallback", async (use) => {
+  const problem = { status: 404, code: "not_found", repeat: "no", required_level: 99 };
+  const refuse = (call) => call.send(404, {}, JSON.stringify({ ...problem, title: "upgrade" }));
+  const node = await mockNode(use, { "POST sessions": refuse, "GET values": refuse });
+  const { values } = await node.connect();
+  for (const call of [() => values.get("k"), () => values.put("k", "")]) {
+    await assert.rejects(call, { code: "unavailable", repeat: "no", message: "upgrade" });
+  }
+  assert.deepEqual(node.seen("PUT values"), []);
 });
 
 await test("a cursor's gap is reported before the cursor moves", async (use) => {

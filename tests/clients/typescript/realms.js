@@ -50,7 +50,7 @@ await test("a worker obeys the errors of another copy", async (use) => {
     new other.Reject("bad"), new other.Postpone(5, "busy"), new other.Retry("soon", { pauseMs: 7 }),
     runInContext("new TypeError('broken')", realm),
   ];
-  const results = await resultsOf(use, errors, { postponements: 0 });
+  const results = await resultsOf(use, errors);
   assert.deepEqual(results.map((one) => [one.what, one.message, one.pause_ms]), [
     ["reject", "bad", undefined], ["postpone", "busy", 5], ["retry", "soon", 7],
     ["retry", "broken", undefined],

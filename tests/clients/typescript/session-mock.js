@@ -119,12 +119,12 @@ export async function mockNode(use, routes = {}, grant = {}) {
 }
 
 /** Returns the results that a worker reports for a handler that throws each of these values. */
-export async function resultsOf(use, errors, fields, options = { onError() {} }) {
+export async function resultsOf(use, errors, options = { onError() {} }) {
   const node = await mockNode(use, QUEUES);
   await (await node.connect()).queue("q").work(({ id }) => {
     throw errors[id];
   }, { concurrency: errors.length, ...options });
-  const work = errors.map((_, id) => delivery(id, { attempt: 1, ...fields }));
+  const work = errors.map((_, id) => delivery(id, { attempt: 1 }));
   await node.publish(11, { work });
   await eventually(() => work.every(({ ticket }) => node.results()[ticket]));
   return work.map(({ ticket }) => node.results()[ticket]);

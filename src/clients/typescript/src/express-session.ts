@@ -26,10 +26,7 @@ export interface SessionStoreOptions extends StoreOptions {
 
 type Callback<T = void> = (error: unknown, result?: T) => void;
 
-/**
- * TTLs pause while the cluster is down, so a stored session also has an absolute expiry time. It is
- * in the cookie, whose unknown fields Express drops when version 0.4.0 saves the session again.
- */
+/** TTLs pause while the cluster is down, so a stored session also has an absolute expiry time. */
 interface Stored {
   cookie?: { storeExpires?: number };
 }

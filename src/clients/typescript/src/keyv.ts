@@ -14,10 +14,7 @@ export type { StoreOptions };
 export interface NearCacheOptions {
   /** Above this many entries, the least recently used one is evicted. Defaults to 10,000. */
   maxEntries?: number | undefined;
-  /**
-   * How long a value is served from memory. Defaults to 10 seconds. With nodes before 0.6.0, it
-   * bounds the staleness after a write by anything but a store with a near cache.
-   */
+  /** How long a value is served from memory. Defaults to 10 seconds. */
   maxAgeMs?: number | undefined;
 }
 

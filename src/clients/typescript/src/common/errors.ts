@@ -70,7 +70,7 @@ export class CoterieError extends Error {
   }
 }
 
-/** @internal A node's version or the cluster's feature level lacks what the call needs. */
+/** @internal The cluster's feature level is too low for the call, or its node is gossip-only. */
 export class Unsupported extends CoterieError {
   constructor(message: string, cause?: CoterieError) {
     super("unavailable", message, { status: cause?.status, remedy: cause?.remedy, cause });
@@ -118,7 +118,7 @@ export class Reject extends Error {
 
 /**
  * Throw this from a queue handler to delay the entry without using an attempt. The entry keeps its
- * place in its group. Until all nodes run 0.5.0, and in other handlers, it acts like `Retry`.
+ * place in its group. In other handlers, it acts like `Retry`.
  */
 export class Postpone extends Error {
   static { brand(this, "Postpone"); }
@@ -181,11 +181,6 @@ export function isOutage(error: unknown): boolean {
   return hasCode(error, "unavailable", "no_quorum", "timeout") && !(error instanceof Unsupported);
 }
 
-/** @internal Returns whether a request for a route that has a fallback must use that fallback. */
-export function lacksSupport(error: unknown): error is CoterieError {
-  return error instanceof Unsupported || hasCode(error, "not_found");
-}
-
 const committed = new WeakSet<CoterieError>();
 
 /** @internal Marks an error as the final outcome of a session's write, not of one attempt. */
@@ -216,15 +211,12 @@ export async function namingKey<T>(key: string, write: Promise<T>): Promise<T> {
   }
 }
 
-/** @internal Returns `undefined` in place of an error that has the code or passes the test. */
-export async function unless<T>(
-  expected: ErrorCode | typeof lacksSupport,
-  call: Promise<T>,
-): Promise<T | undefined> {
+/** @internal Returns `undefined` in place of an error that has the code. */
+export async function unless<T>(expected: ErrorCode, call: Promise<T>): Promise<T | undefined> {
   try {
     return await call;
   } catch (error) {
-    if (typeof expected === "string" ? hasCode(error, expected) : expected(error)) return undefined;
+    if (hasCode(error, expected)) return undefined;
     throw error;
   }
 }

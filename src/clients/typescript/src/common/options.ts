@@ -38,7 +38,7 @@ export function checkInteger(
   throw new CoterieError("bad_argument", `${name} must be an integer ${range}, but is ${value}`);
 }
 
-/** Converts a numeric string, e.g. from the environment, which version 0.3.0 accepts. */
+/** Converts a numeric string, e.g. from the environment. */
 export function numberOf(value: number | string | undefined): number | undefined {
   return typeof value === "string" ? Number(value) : value;
 }

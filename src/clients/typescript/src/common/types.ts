@@ -96,7 +96,7 @@ export interface Status {
   quorum: boolean;
   readLeaseMs: number;
   warnings: string[];
-  /** The most severe come first. Nodes before 0.6.0 omit this field, and report only `warnings`. */
+  /** The most severe come first. */
   conditions?: HealthCondition[];
   voters: number;
   votersInContact: number;

@@ -16,18 +16,6 @@ export interface Request {
   isIdempotent?: true;
   /** The library generated all idempotency keys of this queue add. */
   hasAutomaticKey?: boolean;
-  /** Parameters that are omitted for nodes before 0.4.0, which refuse them. */
-  newQuery?: Request["query"];
-  /** Parameters that are omitted for nodes before 0.5.0. */
-  latestQuery?: Request["query"];
-  /** Returns the fields that replace those which nodes before 0.6.0 refuse. */
-  forOlderNodes?: (() => Pick<Request, "query" | "body">) | undefined;
-  /** Returns the body with delays in place of absolute times. It is set if there are any. */
-  withDelays?: (() => string) | undefined;
-  /** Names the feature for the error message, if nodes before `since` refuse this request. */
-  feature?: string | undefined;
-  /** The first version that has the feature. Defaults to 0.4.0. */
-  since?: "0.5.0" | "0.6.0" | "1.0.0";
   /** How long the node is expected to delay its response. It implies `hasOwnConnection`. */
   waitMs?: number;
   /** The request waits for an event or keeps a session alive, so it is never queued or batched. */

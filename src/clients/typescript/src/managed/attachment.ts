@@ -13,7 +13,6 @@ import { FIND_PROGRAM, findProgram } from "./program.js";
 const DETACH_MS = 30_000;
 const EXIT_POLL_MS = 5;
 const STDERR_TAIL_LENGTH = 1_000;
-const USAGE_STATUS = 2;
 
 export type LogLevel = "debug" | "info" | "warn" | "error";
 
@@ -147,9 +146,7 @@ export class Attachment {
   #describeExit(program: string): CoterieError {
     const { exitCode, signalCode } = this.#child;
     const output = this.#stderr.trim() && ` (${this.#stderr.trim()})`;
-    return new CoterieError("unavailable", exitCode === USAGE_STATUS
-      ? `${program} cannot manage a node${output}: install coterie 0.5.0 or later, or set ` +
-        "COTERIE_BIN to its path"
-      : `${program} attach exited with ${signalCode ?? `status ${String(exitCode)}`}${output}`);
+    return new CoterieError("unavailable",
+      `${program} attach exited with ${signalCode ?? `status ${String(exitCode)}`}${output}`);
   }
 }

@@ -17,7 +17,7 @@ const MAX_CACHES = 1_024;
 /** A request has at most 1 MiB. A cache and each of its leases need at most this much of that. */
 const [MAX_BYTES, CACHE_BYTES, LEASE_BYTES] = [1 << 20, 800, 70];
 export const RETRY_MS = 100;
-export const RELEASE_MS = 500;
+const RELEASE_MS = 500;
 /** A poll that lacks a new cache is restarted after this time, in which more caches may open. */
 const JOIN_MS = 20;
 
@@ -90,6 +90,13 @@ export class CachePoller {
       this.#releases.push({ element: { name, ...poll }, done });
       void this.#help();
     });
+  }
+
+  /** Resolves to true if the node grants leases, without obtaining one. Otherwise, it throws. */
+  async probe({ name, maxStalenessMs }: CacheLease): Promise<true> {
+    const element: Element = { name, leases: [], maxStalenessMs, release: true };
+    await this.#send([element], { background: true }, ignore);
+    return true;
   }
 
   #has(member: Member): boolean {
@@ -182,14 +189,11 @@ export class CachePoller {
   ): Promise<void> {
     const waitMs = Math.min(...caches.map((cache) => cache.maxStalenessMs)) / 4;
     const [path, body] = ["leases/caches", toJson({ caches })];
-    const forOlderNodes = caches.some((cache) => cache.prefix !== undefined)
-      ? () => ({ body: toJson({ caches: caches.map((one) => ({ ...one, prefix: undefined })) }) })
-      : undefined;
     const course = { ...limits, endpoint: this.#endpoint, singleAttempt: true };
     return this.#transport.persist({ ...course, kind: "free" }, async (turn) => {
       const sentAt = leaseTime();
       const { json } = await turn.endpoint.call(
-        { method: "POST", path, body, forOlderNodes, waitMs, returns: ["items"] }, turn);
+        { method: "POST", path, body, waitMs, returns: ["items"] }, turn);
       this.#endpoint = turn.endpoint;
       onItems((json as { items: Item[] }).items, sentAt);
     });

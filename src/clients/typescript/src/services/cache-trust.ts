@@ -1,16 +1,11 @@
 // Receives the invalidations of a client's caches, and knows until when each may be used.
-import { leaseTime } from "../common/clock.js";
-import { CoterieError, hasCode, ignore, messageOf } from "../common/errors.js";
+import { CoterieError, hasCode, ignore, messageOf, unless } from "../common/errors.js";
 import { observe, onAbort, pause, Scope, type Priority, type Signal } from "../common/waiting.js";
-import { toJson, type Request } from "../common/wire.js";
-import { CacheFallbacks, type CacheSource } from "../compat/caches.js";
 import { FailureStreak } from "../transport/background-errors.js";
-import type { Endpoint } from "../transport/endpoint.js";
+import type { Subject } from "../transport/fallbacks.js";
 import { isFinal, type Transport } from "../transport/transport.js";
-import {
-  CacheLease, noLease, type Evict, type Poll, type PollFields, type Renewal,
-} from "./cache-lease.js";
-import { CachePoller, RELEASE_MS, RETRY_MS } from "./cache-poller.js";
+import { CacheLease, type Evict, type PollFields } from "./cache-lease.js";
+import { CachePoller, RETRY_MS } from "./cache-poller.js";
 import { Cache } from "./caches.js";
 
 const MAX_STALENESS_MS = 2_000;
@@ -49,7 +44,7 @@ function localTrust(transport: Transport, evict: Evict): Trust {
 }
 
 /** The lease that the caches with the same name and options share. */
-class SharedTrust implements CacheSource {
+class SharedTrust {
   readonly ready: Promise<void>;
   readonly done: Promise<void>;
   readonly scope: Scope;
@@ -58,12 +53,12 @@ class SharedTrust implements CacheSource {
   readonly #pollerFor: (name: string) => CachePoller;
   readonly #priority: Priority;
   readonly #lease: CacheLease;
-  readonly #fallbacks: CacheFallbacks;
+  readonly #withoutLeases: Subject = { kind: "leases" };
   readonly #streak: FailureStreak;
-  /** Whether the invalidation stream, which replaces leases in the fallback, is reliable. */
+  /** Whether the invalidation stream, which replaces leases at a gossip-only node, is reliable. */
   #isVerified = false;
-  /** Where the last lease came from: a shared poll, or this cache's own poll of a node. */
-  #grantor: CachePoller | Endpoint | undefined;
+  /** The poller that has served this cache last. */
+  #poller: CachePoller | undefined;
   #onReady: () => void = ignore;
 
   constructor(
@@ -77,7 +72,6 @@ class SharedTrust implements CacheSource {
     this.#pollerFor = pollerFor;
     this.#priority = { background };
     this.#lease = new CacheLease(name, maxStalenessMs, this.#evict, fields);
-    this.#fallbacks = new CacheFallbacks(transport.fallbacks, this);
     this.#streak = new FailureStreak(transport.errors);
     const responded = new Promise<void>((resolve) => (this.#onReady = resolve));
     const close = (): Promise<void> => this.done;
@@ -103,26 +97,15 @@ class SharedTrust implements CacheSource {
     return this.#isVerified || this.#lease.isValid;
   }
 
-  pollShared(): Promise<never> {
-    this.#grantor = this.#pollerFor(this.#lease.name);
-    return this.#grantor.serve(this.#lease, this.scope, this.#onReady);
+  /** Receives invalidations with leases, or else from a stream until a node grants leases. */
+  async #receive(): Promise<void> {
+    const poller = this.#poller = this.#pollerFor(this.#lease.name);
+    await unless("not_found", poller.serve(this.#lease, this.scope, this.#onReady));
+    const { fallbacks } = this.#transport;
+    await this.#followStream(fallbacks.begin(this.#withoutLeases, () => poller.probe(this.#lease)));
   }
 
-  pollAlone(): Promise<true> {
-    const endpoint = this.#grantor instanceof CachePoller ? undefined : this.#grantor;
-    const limits = { signal: this.scope, singleAttempt: true, timeoutMs: Infinity };
-    const course = { ...limits, ...this.#priority, endpoint, streak: this.#streak };
-    return this.#transport.persist({ ...course, kind: "free" }, async (turn) => {
-      const sentAt = leaseTime();
-      const { json } = await turn.endpoint.call(this.#request(this.#lease.poll()), turn);
-      if (!this.#lease.apply(json as Renewal, sentAt)) throw noLease();
-      this.#grantor = turn.endpoint;
-      this.#onReady();
-      return true as const;
-    });
-  }
-
-  async followStream(until: Signal): Promise<void> {
+  async #followStream(until: Signal): Promise<void> {
     const scope = new Scope(this.scope, until);
     const { signal } = scope;
     this.#lease.drop();
@@ -154,13 +137,11 @@ class SharedTrust implements CacheSource {
   async #run(): Promise<never> {
     for (;;) {
       try {
-        await this.#fallbacks.receive();
+        await this.#receive();
       } catch (error) {
         this.scope.throwIfAborted();
-        const wasShared = this.#grantor instanceof CachePoller;
-        this.#grantor = undefined;
         if (isFinal(error)) throw error;
-        if (wasShared) this.#streak.add(error as CoterieError);
+        this.#streak.add(error as CoterieError);
         this.#onReady();
         const pauseMs = hasCode(error, "limit") ? LIMIT_PAUSE_MS : RETRY_MS;
         await pause(pauseMs, this.scope, this.#priority);
@@ -168,22 +149,13 @@ class SharedTrust implements CacheSource {
     }
   }
 
-  #request(poll: Poll): Request {
-    const { name, maxStalenessMs } = this.#lease;
-    const [body, waitMs] = [toJson(poll), maxStalenessMs / 4];
-    return { method: "POST", path: "leases/caches", name, body, waitMs, returns: ["lease"] };
-  }
-
   async #release(): Promise<void> {
-    const [grantor, poll] = [this.#grantor, this.#lease.drop()];
+    const poll = this.#lease.drop();
     this.scope.abort();
     this.scope.leave();
-    this.#fallbacks.close();
+    this.#transport.fallbacks.end(this.#withoutLeases);
     this.#evict();
-    if (!grantor || poll.leases.length === 0) return;
-    if (grantor instanceof CachePoller) return grantor.release(this.#lease.name, poll);
-    const course = { endpoint: grantor, singleAttempt: true, tidies: true, timeoutMs: RELEASE_MS };
-    await this.#transport.send(this.#request(poll), course).catch(ignore);
+    if (poll.leases.length > 0) await this.#poller?.release(this.#lease.name, poll);
   }
 }
 

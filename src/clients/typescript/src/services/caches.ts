@@ -54,7 +54,7 @@ const TAG = new Aliases({ tag: "mark" });
 /** @internal Sends a change to all users of a cache. */
 export async function broadcast(
   transport: Transport,
-  change: Pick<Request, "method" | "name" | "query" | "latestQuery" | "body">,
+  change: Pick<Request, "method" | "name" | "query" | "body">,
   options: CallOptions & { wait?: boolean | undefined },
 ): Promise<void> {
   const query = { ...change.query, wait: options.wait };

@@ -8,7 +8,6 @@ import { checkName } from "../common/names.js";
 import { CALL, checkInteger, FEED, rejectUnknown, WAIT, warnUnknown } from "../common/options.js";
 import type { CallOptions, FeedOptions, Status } from "../common/types.js";
 import { within } from "../common/waiting.js";
-import { Fallbacks } from "../compat/fallbacks.js";
 import type { Credentials } from "../transport/address.js";
 import { controlDirectories, discover } from "../transport/discovery.js";
 import { Endpoint } from "../transport/endpoint.js";
@@ -153,10 +152,9 @@ export async function connectWith(
   const identity = identityOf(options, env);
   const chain = new Chain(options.middleware);
   const credentials = await credentialsOf(options, env);
-  const fallbacks = new Fallbacks();
   const addresses = await addressesOf(options, env);
-  const endpoints = addresses.map((address) => new Endpoint(address, credentials, fallbacks));
-  const transport = new Transport(endpoints, fallbacks, {
+  const endpoints = addresses.map((address) => new Endpoint(address, credentials));
+  const transport = new Transport(endpoints, {
     timeoutMs: options.timeoutMs ?? 30_000,
     sessionTtlMs: identity.usesSessions ? identity.fields.ttlMs : undefined,
     isLazy: options.lazyConnect ?? false,
@@ -309,7 +307,7 @@ export class Cluster implements AsyncDisposable {
 
   /** @internal Returns a cache of stored values, which does not keep the process alive. */
   nearCache(prefix: string, limits: NearCacheLimits): NearCache {
-    return new NearCache(this.#transport, this.#trusts, this.values, prefix, limits);
+    return new NearCache(this.#trusts, this.values, prefix, limits);
   }
 
   /** Creates a loading cache for a single value, such as an application's settings. */
@@ -373,12 +371,11 @@ export class Cluster implements AsyncDisposable {
 
   /**
    * Returns the plugin set of the node that handles the call, which for a managed node is that of
-   * this instance, and each distinct set in the cluster. It requires version 0.5.0.
+   * this instance, and each distinct set in the cluster.
    */
   async plugins(options: CallOptions = {}): Promise<Plugins> {
     rejectUnknown("plugins", options, CALL);
-    const request = { path: "plugins", returns: ["sets"], feature: "plugins" };
-    return this.#transport.read({ ...request, since: "0.5.0" }, options);
+    return this.#transport.read({ path: "plugins", returns: ["sets"] }, options);
   }
 
   /** Returns the status of the node that the client is currently using. */
@@ -396,8 +393,7 @@ export class Cluster implements AsyncDisposable {
 
   /**
    * Yields a snapshot of the members and then every change. The feed prefers a node with a quorum
-   * but needs none, and yields a new snapshot whenever it reconnects. It fails with the error code
-   * `bad_argument` at a node before 0.5.0.
+   * but needs none, and yields a new snapshot whenever it reconnects.
    */
   watchMembers(options: FeedOptions = {}): Feed<MemberEvent> {
     rejectUnknown("watchMembers", options, FEED);

@@ -9,7 +9,6 @@ import {
 import { Watermarks } from "../common/watermarks.js";
 import type { JsonRequest, Request } from "../common/wire.js";
 import type { Report, WorkLoop } from "../common/work-loop.js";
-import type { NodeProgress } from "../compat/node-progress.js";
 import type { Feed } from "../transport/feed.js";
 import type { Transport } from "../transport/transport.js";
 import { ESSENTIAL, type Session } from "../session/session.js";
@@ -62,13 +61,12 @@ export function cursorQuery(
 export function pageAfter(
   transport: Transport,
   name: string,
-  query: { after: Position["after"]; limit: number | undefined },
+  page: { after: Position["after"]; limit: number | undefined },
   options: CallLimits,
 ): Promise<JournalPage & { behind: number }> {
+  const query = { ...page, visible: visibleIds.raise(transport, name) || undefined };
   const request = { method: "GET", path: "journals", name, query, returns: ["items"] } as const;
-  const visible = visibleIds.raise(transport, name);
-  const current = { query: { ...query, visible }, forOlderNodes: () => ({ query }) };
-  return transport.json(visible > 0 ? { ...request, ...current } : request, options);
+  return transport.json(request, options);
 }
 
 export class Cursor {
@@ -170,25 +168,16 @@ export class CursorWorker implements WorkLoop {
   readonly #trade: BatchTrade;
   readonly #limit: number | undefined;
   readonly #report: Report;
-  readonly #atNode: NodeProgress | undefined;
   readonly #finished: Scope;
   #stop: Scope | undefined;
   /** The pause before the next batch, or `undefined` if the consumer has caught up. */
   #pauseMs: number | undefined;
 
-  /** `atNode` is set if the consumer has used its node's cursor before. */
-  constructor(
-    cursor: Cursor,
-    trade: BatchTrade,
-    limit: number | undefined,
-    report: Report,
-    atNode: NodeProgress | undefined,
-  ) {
+  constructor(cursor: Cursor, trade: BatchTrade, limit: number | undefined, report: Report) {
     this.#cursor = cursor;
     this.#trade = trade;
     this.#limit = limit;
     this.#report = report;
-    this.#atNode = atNode;
     this.#finished = new Scope(cursor.session.ended);
   }
 
@@ -230,8 +219,6 @@ export class CursorWorker implements WorkLoop {
     if (page.gap) ({ trimmed } = await this.#cursor.read(options));
     this.#pauseMs = 0;
     if (trimmed > position) {
-      // Nodes of 0.4.0 start a new cursor at 0, but the node's cursor has already reported any gap.
-      if (position === 0 && this.#atNode) return trimmed;
       try {
         await this.#trade.onGap?.({ first: position + 1, last: trimmed });
       } catch (cause) {
@@ -239,8 +226,6 @@ export class CursorWorker implements WorkLoop {
       }
       return trimmed;
     }
-    const skipped = this.#atNode?.skip(page.items);
-    if (skipped !== undefined) return skipped;
     if (page.next === null) this.#pauseMs = undefined;
     const last = page.items.at(-1)?.id;
     if (last === undefined) return position;

@@ -1,6 +1,6 @@
 // Keeps a local index up to date from a journal. The node decides when it must be rebuilt.
 import { inCurrentContext } from "../common/context.js";
-import { CoterieError, isOutage, messageOf, Unsupported } from "../common/errors.js";
+import { CoterieError, isOutage, messageOf } from "../common/errors.js";
 import { turnToStart } from "../common/handlers.js";
 import { CALL, rejectUnknown } from "../common/options.js";
 import type { CallOptions } from "../common/types.js";
@@ -63,7 +63,7 @@ interface Step {
   items: JournalEntry[];
   after: number;
   behind: number;
-  history?: number;
+  history: number;
   rebuild?: { position: number; oldest: number; gap: boolean };
 }
 
@@ -87,7 +87,7 @@ export class IndexFeed implements AsyncDisposable {
   #mustAsk = true;
   /** Whether the node has found no gap after the position. */
   #isVerified = false;
-  /** It names the cluster of that node, from 1.0.0 on. */
+  /** It names the cluster of that node. */
   #history: number | undefined;
   /** Whether the previous step was a rebuild. */
   #wasRebuilt = false;
@@ -135,7 +135,7 @@ export class IndexFeed implements AsyncDisposable {
   async waitCurrent(options: CallOptions = {}): Promise<boolean> {
     rejectUnknown("indexFeed.waitCurrent", options, CALL);
     const deadline = now() + this.#transport.timeoutOf(options);
-    let cursor: { last?: number; history?: number };
+    let cursor: { last: number; history: number };
     try {
       const request = { path: "cursors", name: this.#journal, returns: ["count"] };
       cursor = await this.#transport.read(request, options);
@@ -145,11 +145,7 @@ export class IndexFeed implements AsyncDisposable {
       throw error;
     }
     const { last, history } = cursor;
-    if (last === undefined) {
-      throw new Unsupported("the node does not support index feeds: upgrade all nodes to 0.6.0");
-    }
-    const isVerified = (): boolean => this.#isVerified &&
-      (history === undefined || this.#history === undefined || this.#history === history);
+    const isVerified = (): boolean => this.#isVerified && this.#history === history;
     const isSettled = (): boolean => this.#stop.aborted ||
       (isVerified() && this.#served === this.#requested && this.#progress.position >= last);
     const isCurrent = await this.#changed.until(isSettled, deadline - now(), options.signal);
@@ -273,7 +269,6 @@ export class IndexFeed implements AsyncDisposable {
     const query = { after, limit: this.#limit };
     const request = {
       method: "GET", path: "index-feeds", name: this.#journal, query, returns: ["items"],
-      feature: "index feeds", since: "0.6.0",
     } as const;
     try {
       if (after === undefined || this.#progress.state !== "current") {

@@ -34,7 +34,7 @@ export interface RunOptions extends CallOptions {
 /**
  * The instance of your application that this client represents. `register`, `ownerOf`, `activate`
  * and `passivate` throw a `CoterieError` with the code `bad_argument` if sessions are turned off,
- * and with `unavailable` if the cluster does not support them.
+ * and with `unavailable` at a gossip-only node.
  */
 export class Instance {
   readonly application: string;
@@ -242,7 +242,7 @@ export class Instance {
     await session.closed.finally(session.watch({ keepsProcessAlive: false }));
   }
 
-  /** Waits until the cluster supports sessions, or the client closes. */
+  /** Waits until a session has opened, or the client closes. */
   async #awaitSessions(): Promise<void> {
     void this.#sessions.preview.start();
     const scope = new Scope(this.#sessions.transport.closing, this.#sessions.fallback);

@@ -132,7 +132,7 @@ export interface Run {
   coalesced: number;
   fence: string;
   node: string | null;
-  /** The runner as "APPLICATION/INSTANCE". Nodes set it for client sessions since 0.5.0. */
+  /** The runner as "APPLICATION/INSTANCE". Nodes set it for client sessions. */
   instance?: string;
   message: string;
   /** Whether the run was triggered manually. */

@@ -182,7 +182,6 @@ export class Jobs {
     const connect = runnerConnector<{ run: DueRun }>(this.#sessions, name, {
       request: { path: "work/jobs", name },
       startsOnce: true,
-      acceptsFailure: () => true,
       sourceOf: ({ run: { job, attempt } }) => ({ job, attempt }),
       async perform({ run }, { signal }, result) {
         const said = await execute(run, { signal });
@@ -199,9 +198,9 @@ export class Jobs {
    * passive. They have no retries, and their `fence` is "0". A named instance runs nothing until
    * its first session has reported its state, or it has started alone with `lazyConnect`.
    *
-   * Only a cron schedule needs a node, of version 0.4.0 or later. The job fetches the times of the
-   * next day in advance (at least 100, at most 10,000). If an outage outlasts them, `onError`
-   * receives an error, and the job resumes with the node.
+   * Only a cron schedule needs a node. The job fetches the times of the next day in advance (at
+   * least 100, at most 10,000). If an outage outlasts them, `onError` receives an error, and the
+   * job resumes with the node.
    */
   async scheduleLocal(
     id: string,

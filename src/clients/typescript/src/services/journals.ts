@@ -4,7 +4,7 @@ import { randomUUID } from "node:crypto";
 import { IDEMPOTENCY_KEY } from "../common/aliases.js";
 import type { Codec, Decoded } from "../common/codec.js";
 import { inCurrentContext } from "../common/context.js";
-import { CoterieError, isOutage, namingKey, Retry, unless } from "../common/errors.js";
+import { CoterieError, isOutage, namingKey, Retry } from "../common/errors.js";
 import { checkName } from "../common/names.js";
 import {
   CALL, checkInteger, FEED, GUARDED, numberOf, rejectUnknown, warnUnknown, WORKER,
@@ -12,7 +12,6 @@ import {
 import type { CallOptions, FeedOptions } from "../common/types.js";
 import { now, type CallLimits } from "../common/waiting.js";
 import { guardQuery, headerOf, toJson, type Request } from "../common/wire.js";
-import { NodeProgress } from "../compat/node-progress.js";
 import { BRIEF_STATUS } from "../transport/addresses.js";
 import { Feed, type Cut } from "../transport/feed.js";
 import type { Sessions } from "../session/sessions.js";
@@ -78,9 +77,9 @@ export class Journal<In = string | NewJournalEntry, Out = unknown> extends Named
     const key = IDEMPOTENCY_KEY.toOlder(options).key ?? randomUUID();
     const { ids } = await namingKey(key, this.sessions.json<{ ids: number[] }>({
       method: "POST",
-      path: "journals",
+      path: "journal-batches",
       name: this.name,
-      query: { batch: true, ...guardQuery(options.guard) },
+      query: guardQuery(options.guard),
       headers: { "Idempotency-Key": headerOf(key) },
       body: toJson({ entries }),
       returns: ["ids"],
@@ -98,16 +97,15 @@ export class Journal<In = string | NewJournalEntry, Out = unknown> extends Named
 
   /**
    * Waits until `read` returns every entry that anyone has appended before this call. Returns
-   * false if `timeoutMs` passes without a quorum. The guarantee survives a failover between nodes
-   * of 0.6.0 or later, for the 10,000 journals that the client has used most recently.
+   * false if `timeoutMs` passes without a quorum. The guarantee survives a failover, for the
+   * 10,000 journals that the client has used most recently.
    */
   async waitVisible(options: CallOptions = {}): Promise<boolean> {
-    const feature = "journal.waitVisible";
-    rejectUnknown(feature, options, CALL);
+    rejectUnknown("journal.waitVisible", options, CALL);
     try {
       // The read of a cursor is linearizable, so the node must catch up first.
-      const request = { path: "cursors", name: this.name, returns: ["count"], feature };
-      const { last } = await this.transport.read<{ last?: number }>(request, options);
+      const request = { path: "cursors", name: this.name, returns: ["count"] };
+      const { last } = await this.transport.read<{ last: number }>(request, options);
       visibleIds.raise(this.transport, this.name, last);
       return true;
     } catch (error) {
@@ -152,12 +150,12 @@ export class Journal<In = string | NewJournalEntry, Out = unknown> extends Named
     warnUnknown("journal.process", options, [...WORKER, "limit", "onGap"]);
     const limit = numberOf(options.limit);
     checkInteger("limit", limit, 1, 10_000);
-    const newQuery = { client: this.sessions.identity.clientId };
+    const { identity, fallback } = this.sessions;
+    const query = { consumer, limit, client: identity.clientId };
     const consume = inCurrentContext((entries: JournalEntry[], context: BatchContext) =>
       handler(this.#decodeFor(worker, entries), context));
-    let atNode: NodeProgress | undefined;
     const trade: Trade<{ entries: JournalEntry[] }> = {
-      request: { path: "work/journals", name: this.name, query: { consumer, limit }, newQuery },
+      request: { path: "work/journals", name: this.name, query },
       stays: true,
       sourceOf: () => ({ journal: this.name, consumer }),
       onGap: inCurrentContext(options.onGap ?? refuseGap),
@@ -171,28 +169,16 @@ export class Journal<In = string | NewJournalEntry, Out = unknown> extends Named
         delete result.upto;
       },
     };
-    const { identity, fallback } = this.sessions;
-    const connectToNode = streamConnector<{ entries: JournalEntry[] }>(this.transport, {
-      ...trade,
-      async perform(batch, stop, result) {
-        try {
-          await trade.perform(batch, stop, result);
-          atNode?.add(batch.entries, batch.entries.at(-1)?.id);
-        } finally {
-          atNode?.add(batch.entries, result.upto);
-        }
-      },
-    });
+    const connectToNode = streamConnector(this.transport, trade);
+    // Only a named instance moves to a cursor of its own once it has a session.
+    const until = identity.fields.named ? fallback : undefined;
     // No handler starts before the next turn of the event loop, so `consume` finds the worker.
     const worker: Worker = await Worker.start(this.transport, options, (course, report, slots) =>
       this.#withCursor(consumer, course, async (cursor, left) => {
-        if (!cursor) {
-          if (identity.fields.named) atNode ??= new NodeProgress();
-          return connectToNode({ ...course, ...left }, report, slots, atNode && fallback);
-        }
+        if (!cursor) return connectToNode({ ...course, ...left }, report, slots, until);
         // The read reports an invalid name or a missing permission to the caller.
         await cursor.read(left);
-        return new CursorWorker(cursor, trade, limit, report, atNode);
+        return new CursorWorker(cursor, trade, limit, report);
       }), 1);
     return worker;
   }
@@ -201,7 +187,6 @@ export class Journal<In = string | NewJournalEntry, Out = unknown> extends Named
    * Starts to keep a local index up to date. The index stores its own position, so the feed uses no
    * cursor. It calls `index.rebuild` if there is no index, or if entries after its position have
    * expired or were lost in a restore. Always change your own data before you append its entry.
-   * This needs nodes of 0.6.0 or later.
    */
   indexFeed(index: Index<Out>, options: IndexFeedOptions = {}): IndexFeed {
     rejectUnknown("journal.indexFeed", options, ["limit"]);
@@ -337,15 +322,15 @@ export class Journal<In = string | NewJournalEntry, Out = unknown> extends Named
     return action(position, left());
   }
 
-  /** Returns `undefined` if the node has a quorum, or is older than 0.5.0. */
+  /** Returns `undefined` if the node has a quorum. */
   async #positionWithoutQuorum(consumer: string, limits: CallLimits): Promise<number | undefined> {
     const { name, transport, sessions: { identity: { fields } } } = this;
     if ((await transport.status(limits, BRIEF_STATUS)).quorum) return undefined;
     const instance = `${fields.application}/${fields.instance}`;
     const query = { instance, ...cursorQuery(transport, name, consumer) };
     const request = { path: "instance-cursors", name, query, returns: ["position"] };
-    const found = await unless("not_found", transport.read<{ position: number }>(request, limits));
-    return found && positions.raise(transport, `${name}/${consumer}`, found.position);
+    const { position } = await transport.read<{ position: number }>(request, limits);
+    return positions.raise(transport, `${name}/${consumer}`, position);
   }
 
   #readAtNode<T>(path: string, query: Request["query"], options: CallLimits): Promise<T> {

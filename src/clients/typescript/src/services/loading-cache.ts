@@ -149,7 +149,7 @@ export class LoadingCache<K, V> implements AsyncDisposable {
   /**
    * Stores a value in a local or by-copy cache, and throws a `CoterieError` with the code
    * `bad_argument` in any other. A by-copy cache also sends the value to all caches with the same
-   * name. If it exceeds 64 KiB or the node is older than 0.5.0, they all evict the key instead.
+   * name. If it exceeds 64 KiB, they all evict the key instead.
    */
   async put(key: K, value: V, options: EvictOptions = {}): Promise<void> {
     const [encoded, limits] = [this.#encode(key), this.#limitsOf("cache.put", options)];
@@ -167,9 +167,7 @@ export class LoadingCache<K, V> implements AsyncDisposable {
     if (body === undefined) return;
     const [name, query] = [this.name, { key: encoded, schema: this.#copies?.schema }];
     try {
-      await this.#transport.fallbacks.negotiate("copies", ["other_method", "not_found"],
-        () => broadcast(this.#transport, { method: "PUT", name, query, body }, limits),
-        () => this.#invalidate({ key: encoded }, options));
+      await broadcast(this.#transport, { method: "PUT", name, query, body }, limits);
     } catch (error) {
       this.#evict({ key: encoded });
       throw error;
@@ -243,12 +241,12 @@ export class LoadingCache<K, V> implements AsyncDisposable {
     return { ...options, wait: options.wait ?? this.#options.synchronous };
   }
 
-  async #invalidate(query: { key?: string; mark?: string }, options: EvictOptions): Promise<void> {
+  async #invalidate(what: { key?: string; mark?: string }, options: EvictOptions): Promise<void> {
     const limits = this.#limitsOf("an invalidation", options);
-    this.#evict(query);
+    this.#evict(what);
     if (this.#isLocal) return;
-    const [name, latestQuery] = [this.name, { schema: this.#copies?.schema }];
-    await broadcast(this.#transport, { method: "DELETE", name, query, latestQuery }, limits);
+    const [name, query] = [this.name, { ...what, schema: this.#copies?.schema }];
+    await broadcast(this.#transport, { method: "DELETE", name, query }, limits);
   }
 
   #evict({ key, mark, copy }: Invalidation = {}): void {

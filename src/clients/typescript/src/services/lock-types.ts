@@ -40,7 +40,7 @@ export interface LockOptions extends WaitOptions {
 export interface LockInfo {
   name: string;
   mode: "exclusive" | "shared" | "semaphore";
-  /** `instance` is "APPLICATION/INSTANCE". Nodes set it for client sessions since 0.5.0. */
+  /** `instance` is "APPLICATION/INSTANCE". Nodes set it for client sessions. */
   holders: { node: string; fence: string; label: string; instance?: string }[];
   /** The number of callers that currently hold the lock. */
   held: number;

@@ -35,15 +35,15 @@ export interface Member {
   parent: string | null;
   depth: number;
   /**
-   * The number of committed log entries that the member lacks, if known. The changes of a feed and
-   * nodes before 0.5.0 omit this field and `brokenLinks`.
+   * The number of committed log entries that the member lacks, if known. The changes of a feed
+   * omit this field and `brokenLinks`.
    */
   lag?: number | null;
   /** The faulty links from this member. */
   brokenLinks?: BrokenLink[];
   /**
    * The codes of the health conditions that name this member, except for notices. The changes of a
-   * feed and nodes before 0.6.0 omit this field.
+   * feed omit this field.
    */
   conditions?: string[];
 }
@@ -96,12 +96,7 @@ export type MemberLine =
 /** @internal Each connection starts with a snapshot, so the stream needs no position. */
 export const memberSource: Source<MemberLine, MemberEvent> = {
   isReplicated: true,
-  request: () => ({
-    path: "members",
-    query: { watch: true },
-    feature: "watchMembers",
-    since: "0.5.0",
-  }),
+  request: () => ({ path: "members", query: { watch: true } }),
   *hear(line: MemberLine | Cut) {
     if (line.type === "members") yield { type: "snapshot", members: line.items };
     if (line.type === "member") yield { type: line.change, member: line.member };

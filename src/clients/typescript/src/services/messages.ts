@@ -26,7 +26,7 @@ export interface Message extends Content {
   readonly channel: string;
   /** The name of the node on which the message was published. */
   readonly sender: string;
-  /** The publisher as "APPLICATION/INSTANCE", if it is a client with sessions at a 0.5.0 node. */
+  /** The publisher as "APPLICATION/INSTANCE", if it is a client with sessions. */
   readonly instance?: string;
   /** An identifier that changes whenever the sending node restarts. */
   readonly boot: string;
@@ -39,8 +39,8 @@ export type MessageEvent<Out = unknown> = (Message & Out) | { type: "gap" };
 
 export interface ListenOptions extends FeedOptions {
   /**
-   * If true, excludes the messages that this client publishes. With `sessions: false` or a node
-   * before 0.4.0, it excludes all messages published on the subscriber's node instead.
+   * If true, excludes the messages that this client publishes. With `sessions: false`, it excludes
+   * all messages published on the subscriber's node instead.
    */
   remote?: boolean | undefined;
 }
@@ -52,7 +52,7 @@ export interface ListenOptions extends FeedOptions {
 export interface Question extends Content {
   readonly channel: string;
   readonly sender: string;
-  /** The requester as "APPLICATION/INSTANCE", if it is a client with sessions at a 0.5.0 node. */
+  /** The requester as "APPLICATION/INSTANCE", if it is a client with sessions. */
   readonly instance?: string;
   readonly patienceMs: number;
 }
@@ -119,11 +119,11 @@ export class Channel<In = Data, Out = unknown> extends NamedService {
   async publish(message: In, options: CallOptions = {}): Promise<void> {
     warnUnknown("channel.publish", options, CALL);
     const [name, body] = [this.name, this.#encode(message)];
-    const newQuery = { client: this.sessions.identity.clientId };
-    const request = { method: "POST", path: "messages", name, body, newQuery } as const;
+    const query = { client: this.sessions.identity.clientId, ...this.#sender };
+    const request = { method: "POST", path: "messages", name, body, query } as const;
     const { staying } = this.transport.addresses;
     const followsMajority = [...staying].every(({ channel }) => channel !== name);
-    await this.transport.send({ ...request, latestQuery: this.#sender, followsMajority }, options);
+    await this.transport.send({ ...request, followsMajority }, options);
   }
 
   /**
@@ -132,8 +132,7 @@ export class Channel<In = Data, Out = unknown> extends NamedService {
    */
   listen(options: ListenOptions = {}): Feed<MessageEvent<Out>> {
     warnUnknown("channel.listen", options, [...FEED, "remote"]);
-    const newQuery = { client: this.sessions.identity.clientId };
-    const query = { remote: options.remote };
+    const query = { remote: options.remote, client: this.sessions.identity.clientId };
     const followsMajority = this.sessions.identity.usesSessions || !options.remote;
     const subscription = { channel: this.name };
     if (!followsMajority) this.transport.addresses.staying.add(subscription);
@@ -141,7 +140,7 @@ export class Channel<In = Data, Out = unknown> extends NamedService {
     const beforeMove = new Map<string, { boot: string; seq: number; expiry: number }>();
     const eventOf = this.#eventOf.bind(this);
     return Feed.open(this.transport, options, {
-      request: () => ({ path: "messages", name: this.name, query, newQuery, followsMajority }),
+      request: () => ({ path: "messages", name: this.name, query, followsMajority }),
       onEnd: () => { this.transport.addresses.staying.delete(subscription); },
       *hear(line: Sent<Message> | Omitted | Gap | Cut): Iterable<MessageEvent<Out>> {
         if (line.type === "cut here" && line.isMove) {
@@ -170,8 +169,8 @@ export class Channel<In = Data, Out = unknown> extends NamedService {
 
   /**
    * Sends a request to every instance that has a handler, and returns one `Answer` for each. An
-   * answer without `instance` comes from an older client or an embedded node, or describes a node
-   * whose instances could not be asked.
+   * answer without `instance` comes from a client without sessions or an embedded node, or
+   * describes a node whose instances could not be asked.
    */
   async askInstances(body?: In, options: Omit<AskOptions, "node"> = {}): Promise<Answer[]> {
     rejectUnknown("channel.askInstances", options, [...CALL, "patienceMs"]);
@@ -181,9 +180,9 @@ export class Channel<In = Data, Out = unknown> extends NamedService {
   async #ask(request: In | undefined, options: AskOptions, instances?: true): Promise<Answer[]> {
     const body = this.#encode(request);
     const { node, signal, patienceMs = 5_000, timeoutMs = this.transport.timeoutMs } = options;
-    const query = { node, timeoutMs: patienceMs };
+    const query = { node, timeoutMs: patienceMs, instances, ...this.#sender };
     const { items } = await this.transport.json<{ items: Sent<Answer>[] }>(
-      { ...ASK, name: this.name, query, newQuery: { instances }, latestQuery: this.#sender, body },
+      { ...ASK, name: this.name, query, body },
       { signal, timeoutMs: timeoutMs + patienceMs },
     );
     return items.map(received<Answer>);
@@ -202,11 +201,11 @@ export class Channel<In = Data, Out = unknown> extends NamedService {
     options: WorkerOptions = {},
   ): Promise<Worker> {
     warnUnknown("channel.answer", options, WORKER);
-    const newQuery = { client: this.sessions.identity.clientId, ...this.#sender };
+    const query = { client: this.sessions.identity.clientId, ...this.#sender };
     const respond = inCurrentContext((question: Sent<Question>, context: WorkContext) =>
       handler(this.#decode(received<Question>(question)), context));
     const connect = streamConnector<{ question: Sent<Question> }>(this.transport, {
-      request: { path: "work/questions", name: this.name, newQuery },
+      request: { path: "work/questions", name: this.name, query },
       most: 100,
       sourceOf: () => ({ channel: this.name }),
       async perform({ question }, stop, result) {

@@ -2,13 +2,12 @@
 import { randomUUID } from "node:crypto";
 
 import {
-  CoterieError, hasCode, indeterminate, lacksSupport, namingKey, unavailable, withCallerStack,
+  CoterieError, hasCode, indeterminate, namingKey, unavailable, withCallerStack,
 } from "../common/errors.js";
 import { List, type Link } from "../common/list.js";
 import type { CallOptions } from "../common/types.js";
 import { nextTurn, now, Scope, Silence, watchdog } from "../common/waiting.js";
 import { headerOf, MAX_BATCH_BYTES, toJson, type JsonRequest } from "../common/wire.js";
-import { delayedBody, featureOf, withDueTimes } from "../compat/requests.js";
 import type { Answer } from "../transport/reply.js";
 import type { Session } from "../session/session.js";
 import { resent, type Sessions } from "../session/sessions.js";
@@ -29,15 +28,12 @@ export function addRequest(
   const { key, isGenerated, traceparent } = options;
   return {
     method: "POST",
-    path: "queues",
+    path: "queue-batches",
     name,
-    query: { batch: true },
     returns: ["ids"],
     headers: { "Idempotency-Key": headerOf(key), ...(traceparent && { Traceparent: traceparent }) },
-    ...featureOf(entries),
     hasAutomaticKey: isGenerated && entries.every((entry) => !entry.key),
     body,
-    withDelays: delayedBody(entries, (delayed) => ({ entries: delayed })),
   };
 }
 
@@ -193,9 +189,6 @@ class Batcher {
       const isRefused = error instanceof CoterieError && (error.status ?? 500) < 500;
       this.#maxSize = isRefused ? Math.ceil(batch.length / 2) : 1;
       const mayResend = await session.allowsResend(error, Infinity, current.scope);
-      // Older nodes and clusters refuse every resent write.
-      const isUnknown = hasCode(error, "indeterminate") || (batch[0]?.resentAfter !== undefined &&
-        (hasCode(error, "bad_argument") || lacksSupport(error)));
       batch.forEach((call, i) => {
         if (answer) {
           call.reject(error);
@@ -206,7 +199,7 @@ class Batcher {
           call.resentAfter ??= seenIndex;
           call.entry.key = call.uncertainKey;
           call.json = toJson(call.entry);
-        } else if (isUnknown) {
+        } else if (hasCode(error, "indeterminate")) {
           this.#remove(call);
           call.reject(unconfirmed(call.uncertainKey, error));
         } else {
@@ -224,14 +217,12 @@ class Batcher {
     const entries = batch.map((call) => call.entry);
     const body = `{"entries":[${batch.map((call) => call.json).join()}]}`;
     const request = addRequest(this.#name, entries, { key, isGenerated: true }, body);
-    return withDueTimes(session.transport.fallbacks, request, (accepted) => {
-      let refusals = 0;
-      return session.write(resent(accepted, batch[0]?.resentAfter), {
-        signal: scope,
-        timeoutMs: Infinity,
-        givesUp: () => ++refusals > 1,
-        isAbandoned: () => calls.size < batch.length,
-      });
+    let refusals = 0;
+    return session.write(resent(request, batch[0]?.resentAfter), {
+      signal: scope,
+      timeoutMs: Infinity,
+      givesUp: () => ++refusals > 1,
+      isAbandoned: () => calls.size < batch.length,
     });
   }
 
@@ -277,13 +268,10 @@ export class QueueAdds {
     return (await this.send(name, { entry, json: toJson(entry) }, options))[0] as number;
   }
 
-  /** Uses the route of 0.6.0, because an older node would not report a duplicate. */
+  /** Adds one entry in a request of its own, and returns whether its key was in use. */
   async addIfAbsent(name: string, entry: EncodedEntry, options: CallOptions): Promise<AddedEntry> {
     const key = randomUUID();
-    const request: JsonRequest = {
-      ...addRequest(name, [entry], { key, isGenerated: true }),
-      path: "queue-batches", query: {}, feature: "addIfAbsent", since: "0.6.0",
-    };
+    const request = addRequest(name, [entry], { key, isGenerated: true });
     const answer = await namingKey(entry.key ?? `${key}/0`, this.#sessions.write(request, options));
     return { id: idsOf(answer, 1)[0] as number, duplicate: "duplicates" in answer.json };
   }

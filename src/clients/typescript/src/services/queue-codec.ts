@@ -8,7 +8,6 @@ import { CoterieError } from "../common/errors.js";
 import { rejectUnknown } from "../common/options.js";
 import type { Data } from "../common/types.js";
 import { contentOf, type Request } from "../common/wire.js";
-import { maxBackoffFor } from "../compat/requests.js";
 import type {
   EntryFilter, EntryStatus, NewQueueEntry, QueueConfiguration, QueueDetails, QueueEntry, QueueInfo,
   QueueSettings, ReceivedEntry,
@@ -110,9 +109,7 @@ export function encodeFilter(filter: EntryFilter, defaultState: "all" | "dead"):
 }
 
 export function encodeSettings(given: Partial<QueueSettings>): Partial<QueueSettings> {
-  const settings = SETTINGS.toOlder(given);
-  const longestPauseMs = settings.longestPauseMs ?? maxBackoffFor(settings.pauseMs);
-  return longestPauseMs === undefined ? settings : { ...settings, longestPauseMs };
+  return SETTINGS.toOlder(given);
 }
 
 export function decodeSettings(settings: object): QueueSettings & QueueConfiguration {

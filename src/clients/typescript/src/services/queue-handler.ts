@@ -52,7 +52,7 @@ export function adaptHandler(
   handler: QueueHandler,
   report: Report,
 ): Trade<{ entry: QueueEntry }>["perform"] {
-  // A cluster that lacks progress reports refuses every one of them with the same error.
+  // A lasting fault would otherwise be reported for every progress text.
   let lastMessage: string | undefined;
   const reportOnce: Report = (error, source) => {
     if (messageOf(error) !== lastMessage) report(error, source);

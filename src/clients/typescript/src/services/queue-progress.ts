@@ -1,5 +1,5 @@
 // Sends the progress of one delivery in the background, at a limited rate.
-import { hasCode, Unsupported } from "../common/errors.js";
+import { hasCode } from "../common/errors.js";
 import { now, pause } from "../common/waiting.js";
 import type { Request } from "../common/wire.js";
 import type { Report } from "../common/work-loop.js";
@@ -23,7 +23,7 @@ export class Progress {
   constructor(transport: Transport, { queue, id, fence }: QueueEntry, report: Report) {
     const query = { id, fence: fence ?? undefined };
     this.#transport = transport;
-    this.#request = { method: "PUT", path: "progress", name: queue, query, feature: "progress" };
+    this.#request = { method: "PUT", path: "progress", name: queue, query };
     this.#report = report;
   }
 
@@ -46,8 +46,8 @@ export class Progress {
       }
     } catch (error) {
       if (error === this.#closed.signal.reason || this.#transport.closed.aborted) return;
-      if (hasCode(error, "lock_lost") || error instanceof Unsupported) this.close();
-      if (!hasCode(error, "lock_lost")) this.#report(error);
+      if (hasCode(error, "lock_lost")) this.close();
+      else this.#report(error);
     } finally {
       this.#isSending = false;
     }

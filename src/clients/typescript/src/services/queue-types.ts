@@ -21,7 +21,7 @@ export interface NewQueueEntry<Message extends Data = string> {
   delayMs?: number;
   /**
    * The time at which the entry becomes ready. Unlike `delayMs`, which it excludes, an outage of
-   * the cluster does not postpone it. Until all nodes run 0.5.0, the client sends it as a delay.
+   * the cluster does not postpone it.
    */
   notBefore?: Date;
   /**
@@ -31,7 +31,7 @@ export interface NewQueueEntry<Message extends Data = string> {
   expiresMs?: number;
   /** The handler timeout for this entry, which overrides that of the queue. */
   handlerTimeoutMs?: number;
-  /** The number of attempts for this entry, from 1 to 1,000,000. It requires version 0.5.0. */
+  /** The number of attempts for this entry, from 1 to 1,000,000. */
   attempts?: number | undefined;
   /** The W3C trace context to pass to the worker. An invalid value is ignored. */
   traceparent?: string | undefined;
@@ -86,7 +86,7 @@ export interface QueueEntry {
   handlerTimeoutMs?: number;
   /** The entry's own number of attempts. */
   attempts?: number;
-  /** How often a handler has thrown `Postpone`. It is absent until all nodes run 0.5.0. */
+  /** How often a handler has thrown `Postpone`. */
   postponements?: number;
 }
 
@@ -133,7 +133,7 @@ export interface EntryStatus extends ReceivedEntry {
   result: Content | null;
   /**
    * The last ten unsuccessful deliveries, oldest first. Only `entry` and `wait` return this field
-   * and `failure`, and only from nodes of version 0.5.0 or later.
+   * and `failure`.
    */
   history?: FailedAttempt[];
   /** The exception of the last unsuccessful delivery, if its worker has reported one. */
@@ -178,7 +178,7 @@ export interface QueueControls {
   resultTtlMs: number;
   /**
    * The name of the queue that gets a notice whenever an entry is dead-lettered or expires, or ""
-   * for none. Read a notice with `failureNotice`. This control requires version 1.0.0.
+   * for none. Read a notice with `failureNotice`.
    */
   onFailure?: string;
 }
@@ -235,7 +235,7 @@ export interface QueueSettings
 /** The number of a queue's entries in each state. */
 export type QueueCounts = Record<"ready" | "blocked" | "delayed" | "active" | "dead", number>;
 
-/** A queue's statistics and settings. Nodes before 0.4.0 omit the optional fields. */
+/** A queue's statistics and settings. */
 export interface QueueInfo {
   name: string;
   /** The total number of waiting entries, which are ready, blocked or delayed. */

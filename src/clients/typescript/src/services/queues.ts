@@ -39,7 +39,6 @@ const ADD = [...CALL, ...ENTRY_FIELDS];
 const CONTROLS = [
   "maxConcurrency", "rateLimit", "ratePeriodMs", "handlerTimeoutMs", "resultTtlMs", "onFailure",
 ];
-const ON_FAILURE = { feature: "'onFailure' on a queue", since: "1.0.0" } as const;
 const ENTRY = { method: "GET", path: "entry", returns: ["state"] } as const;
 const COUNTED = { returns: ["count"] };
 const FINAL_STATES: EntryState[] = ["dead", "completed", "cancelled", "expired"];
@@ -69,10 +68,6 @@ function warnIgnored(queue: string, options: unknown, third: unknown): void {
   process.emitWarning(`queue.add on ${JSON.stringify(queue)} has ignored ${what}: to pass data, ` +
     "call queue(name, 'json').add(data, options), where the options are " +
     ADD.join(", "), "CoterieOption");
-}
-
-function isAtLevel6({ entry }: { entry: QueueEntry }): boolean {
-  return entry.postponements !== undefined;
 }
 
 /** Returns the entry with the fields that only the options specify. */
@@ -138,7 +133,7 @@ export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
 
   /**
    * Adds an entry that has an `idempotencyKey`, as `add` does, and also returns whether that key
-   * was in use. The call is not ordered with concurrent adds. It needs nodes of version 0.6.0.
+   * was in use. The call is not ordered with concurrent adds.
    */
   async addIfAbsent(entry: In, options: AddOptions = {}): Promise<AddedEntry> {
     rejectUnknown("queue.addIfAbsent", options, ADD);
@@ -198,8 +193,6 @@ export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
       isReplicated: true,
       perform: adaptHandler(this.#transport, handle, reporterOf(options)),
       sourceOf,
-      acceptsPostponement: isAtLevel6,
-      acceptsFailure: isAtLevel6,
     };
     const connect = sessionConnector(this.#sessions, { kind: "queues", name, trade });
     return Worker.start(this.#transport, options, connect, atATime ?? 1);
@@ -246,8 +239,7 @@ export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
   async setControls(controls: Partial<QueueControls>, options: CallOptions = {}): Promise<void> {
     rejectUnknown("queue.setControls", controls, CONTROLS);
     const request = this.#controlRequest("queue.setControls", controls, options);
-    const needs = controls.onFailure === undefined ? undefined : ON_FAILURE;
-    await this.#sessions.startup.declare({ ...request, ...needs }, options);
+    await this.#sessions.startup.declare(request, options);
   }
 
   /**
@@ -260,7 +252,7 @@ export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
   ): AsyncIterableIterator<EntryStatus & Out> {
     rejectUnknown("queue.entries", options, CALL);
     const query = { ...encodeFilter(filter, "all"), newestFirst: filter.newestFirst };
-    const request = { path: "entries", name: this.name, query, feature: "queue.entries" };
+    const request = { path: "entries", name: this.name, query };
     const all = this.#transport.list<EncodedStatus>(request, options);
     for await (const status of all) yield this.#withValue(decodeStatus(status));
   }
@@ -271,7 +263,7 @@ export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
    */
   async entry(id: number, options: CallOptions = {}): Promise<(EntryStatus & Out) | undefined> {
     rejectUnknown("queue.entry", options, CALL);
-    const request = { ...ENTRY, name: this.name, query: { id }, feature: "queue.entry" };
+    const request = { ...ENTRY, name: this.name, query: { id } };
     const status = await unless("not_found", this.#transport.read<EncodedStatus>(request, options));
     return status && this.#withValue(decodeStatus(status));
   }
@@ -347,9 +339,8 @@ export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
   /** Releases an idempotency key, so that it can add an entry again. Returns whether it existed. */
   async releaseKey(key: string, options: CallOptions = {}): Promise<boolean> {
     checkName("an idempotency key", key);
-    const feature = "queue.releaseKey";
-    rejectUnknown(feature, options, CALL);
-    const request = { path: "queue-keys", name: this.name, query: { key }, feature, ...COUNTED };
+    rejectUnknown("queue.releaseKey", options, CALL);
+    const request = { path: "queue-keys", name: this.name, query: { key }, ...COUNTED };
     const { count } = await this.#sessions.json<Counted>({ ...request, method: "DELETE" }, options);
     return count > 0;
   }
@@ -404,13 +395,13 @@ export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
     return entry as E & Out;
   }
 
-  async #control(feature: string, controls: object, options: CallOptions): Promise<void> {
-    await this.#sessions.write(this.#controlRequest(feature, controls, options), options);
+  async #control(call: string, controls: object, options: CallOptions): Promise<void> {
+    await this.#sessions.write(this.#controlRequest(call, controls, options), options);
   }
 
-  #controlRequest(feature: string, controls: object, options: CallOptions): Request {
-    rejectUnknown(feature, options, CALL);
-    return { method: "PATCH", path: "queues", name: this.name, body: toJson(controls), feature };
+  #controlRequest(call: string, controls: object, options: CallOptions): Request {
+    rejectUnknown(call, options, CALL);
+    return { method: "PATCH", path: "queues", name: this.name, body: toJson(controls) };
   }
 
   /** Returns an entry's status once it is final, or after one long poll. */
@@ -418,7 +409,7 @@ export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
     Promise<EncodedStatus> {
     const leftMs = (): number => Math.max(deadline - now(), 0);
     const course = { signal, timeoutMs: leftMs() + marginMs };
-    const read = { ...ENTRY, name: this.name, feature: "queue.wait" };
+    const read = { ...ENTRY, name: this.name };
     const { result } = await preferQuorum(this.#transport, read, course, (request, turn) => {
       const waitMs = Math.min(leftMs(), POLL_MS, turn.leftMs / 2);
       return turn.endpoint.call({ ...request, query: { id, waitMs }, waitMs }, turn);
@@ -427,9 +418,9 @@ export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
   }
 
   /** Applies an action to every page of the selection, and returns the number of changes. */
-  async #change(feature: string, query: Request["query"], options: CallOptions): Promise<number> {
-    rejectUnknown(feature, options, CALL);
-    const request = { method: "POST", path: "entries", name: this.name, feature } as const;
+  async #change(call: string, query: Request["query"], options: CallOptions): Promise<number> {
+    rejectUnknown(call, options, CALL);
+    const request = { method: "POST", path: "entries", name: this.name } as const;
     let count = 0;
     try {
       for (let after: string | null | undefined; after !== null; ) {

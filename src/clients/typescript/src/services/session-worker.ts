@@ -13,11 +13,6 @@ import { MAX_PAUSE_MS, perform, type Trade } from "./shift.js";
 import type { RunSlots, Slots } from "./slots.js";
 import { streamConnector, WARNING, type Connector } from "./worker.js";
 
-const OUTCOMES = {
-  done: "done", again: "retry", failed: "reject", back: "requeue", lost: "lost",
-  postpone: "postpone",
-} as const;
-
 export interface Subscription<W> {
   kind: WorkKind;
   name: string;
@@ -31,7 +26,6 @@ interface Task {
   delivery: Delivery;
   stop: Scope;
   startedAt: number;
-  isReported?: true;
   hasTimedOut?: true;
 }
 
@@ -78,7 +72,7 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
   }
 
   get hung(): number {
-    return this.#session.hasLevel8 ? this.#runSlots?.hung ?? 0 : 0;
+    return this.#runSlots?.hung ?? 0;
   }
 
   get occupied(): number {
@@ -148,14 +142,8 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
     return this.#changed.until(() => this.#unsettled.size === this.#deferred, drainMs);
   }
 
-  async surrender(why: Error): Promise<void> {
-    await this.drain(why, STOP_MS);
-    if (this.#session.endsOverdueWork) return;
-    // A node before 0.6.0 leaves it to the client to free the jobs of the remaining runs.
-    const runs = [...this.#tasks]
-      .filter(({ delivery }) => delivery.run && this.#session.started.has(delivery.ticket));
-    const outcome = { what: "reject", stopped: true, message: why.message } as const;
-    await Promise.all(runs.map((task) => this.#settle(task, outcome)));
+  surrender(why: Error): Promise<unknown> {
+    return this.drain(why, STOP_MS);
   }
 
   get #isOver(): boolean {
@@ -260,7 +248,7 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
     const { lockRefusals } = handlers;
     const result = await perform(session.transport, this.#trade, delivery as W, stop, this.#report);
     const stopped = isCancelled();
-    let what: Outcome["what"] = OUTCOMES[result.what];
+    let { what } = result;
     if (what === "requeue" && this.#trade.startsOnce) what = stopped ? "reject" : "lost";
     // After a timeout, the cluster ignores the outcome, but uses a retry's failure and backoff.
     if (what === "requeue" && stopped && (result.failure || task.hasTimedOut)) what = "retry";
@@ -277,8 +265,6 @@ class SessionWorker<W> implements WorkLoop, Receiver, Participant {
   }
 
   async #settle(task: Task, outcome: Outcome): Promise<void> {
-    if (task.isReported) return;
-    task.isReported = true;
     const tookMs = Math.round(now() - task.startedAt);
     try {
       await this.#registration.report(task.delivery, { tookMs, ...outcome });

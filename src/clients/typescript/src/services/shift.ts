@@ -4,9 +4,9 @@ import { failureOf, isPassiveRefusal, type Failure } from "../common/failure.js"
 import { turnToStart } from "../common/handlers.js";
 import type { Data } from "../common/types.js";
 import { Condition, onAbort, pause, Scope, type Signal } from "../common/waiting.js";
-import { hexOf, type Request } from "../common/wire.js";
+import { hexOf, toJson, type Request } from "../common/wire.js";
 import type { Report, WorkSource } from "../common/work-loop.js";
-import { resultBody } from "../compat/requests.js";
+import type { Outcome } from "../session/registration.js";
 import { isFinal, type Opened, type Transport } from "../transport/transport.js";
 import { Validity, type Timed } from "./validity.js";
 
@@ -23,7 +23,7 @@ export type WorkLine<W> = Timed & (
 );
 
 export interface Result {
-  what: "done" | "again" | "failed" | "back" | "lost" | "postpone";
+  what: Outcome["what"];
   message?: Data | undefined;
   pauseMs?: number | undefined;
   upto?: number | undefined;
@@ -45,10 +45,6 @@ export interface Trade<W> {
   perform(work: W, stop: Scope, result: Omit<Result, "what">): Promise<void>;
   /** Identifies the work in errors and warnings. */
   sourceOf(work: W): WorkSource;
-  /** Returns whether the result for this work may be a postponement. */
-  acceptsPostponement?(work: W): boolean;
-  /** Returns whether the result for this work may have a failure. */
-  acceptsFailure?(work: W): boolean;
   /** What it throws ends the worker. */
   onGap?(gap: { first: number; last: number }): unknown;
 }
@@ -78,6 +74,7 @@ export async function perform<W>(
 ): Promise<Result> {
   const result: Omit<Result, "what"> = {};
   const source = trade.sourceOf(work);
+  const isEntry = source.queue !== undefined;
   const { lockRefusals } = handlers;
   try {
     await handlers.run({ source, stop }, () => trade.perform(work, stop, result));
@@ -87,18 +84,19 @@ export async function perform<W>(
     if (error instanceof Postpone) {
       const delayed = { ...result, message: error.message && result.message };
       const pauseMs = Math.min(error.delayMs, MAX_PAUSE_MS);
-      if (trade.acceptsPostponement?.(work)) return { ...delayed, what: "postpone", pauseMs };
-      if (!stop.aborted) return { ...delayed, what: "again", pauseMs };
+      if (isEntry) return { ...delayed, what: "postpone", pauseMs };
+      if (!stop.aborted) return { ...delayed, what: "retry", pauseMs };
     }
     const isFailure = !(error instanceof Retry) && (!stop.aborted || error !== stop.reason);
-    if (isFailure && trade.acceptsFailure?.(work)) result.failure = failureOf(error);
-    if (error instanceof Reject) return { ...result, what: "failed" };
+    if (isFailure && (isEntry || source.job !== undefined)) result.failure = failureOf(error);
+    if (error instanceof Reject) return { ...result, what: "reject" };
     if (error instanceof Retry) result.pauseMs = error.pauseMs;
     // Another client's refusal is a failure, because this worker would get the entry again at once.
-    const isDrained = source.queue !== undefined && handlers.lockRefusals > lockRefusals;
-    if (stop.aborted || (isDrained && isPassiveRefusal(error))) return { ...result, what: "back" };
+    const isDrained = isEntry && handlers.lockRefusals > lockRefusals;
+    const isInterrupted = stop.aborted || (isDrained && isPassiveRefusal(error));
+    if (isInterrupted) return { ...result, what: "requeue" };
     if (!(error instanceof Retry)) report(error, source);
-    return { ...result, what: "again" };
+    return { ...result, what: "retry" };
   }
 }
 
@@ -233,12 +231,11 @@ export class Shift<W> {
     const begins = !this.#hasEnough && !stop.aborted;
     const result: Result = begins
       ? await perform(this.#transport, this.#trade, line, stop, this.#report)
-      : { what: "back" };
-    if ((begins || piece.isStoppedByNode) && result.what === "back" && this.#trade.startsOnce) {
-      // A node of 0.3.0 refuses `lost`. The stream is then closed, which has the same effect.
-      result.what = piece.isStoppedByNode ? "failed" : "lost";
+      : { what: "requeue" };
+    if ((begins || piece.isStoppedByNode) && result.what === "requeue" && this.#trade.startsOnce) {
+      result.what = piece.isStoppedByNode ? "reject" : "lost";
     }
-    if (result.what === "back") result.failure = result.pauseMs = undefined;
+    if (result.what === "requeue") result.failure = result.pauseMs = undefined;
     this.#pieces.delete(line.ticket);
     await this.#enoughTold;
     await this.#tell(line.ticket, result);
@@ -267,8 +264,8 @@ export class Shift<W> {
     const { signal } = this.#broken;
     try {
       const messageHex = message === undefined ? undefined : hexOf(message);
-      const content = resultBody({ ticket, messageHex, ...result });
-      await this.#sendResult({ method: "POST", path: "results", ...content, isRelease: true });
+      const body = toJson({ ticket, messageHex, ...result });
+      await this.#sendResult({ method: "POST", path: "results", body, isRelease: true });
     } catch (error) {
       if (signal.aborted) return;
       // The node may still count the work as out: only the end of the stream gives it back then.

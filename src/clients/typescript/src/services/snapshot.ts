@@ -25,7 +25,7 @@ export async function* listSnapshot<T>(
     for (let after: string | undefined; view !== undefined; ) {
       const request: Request = {
         method: "GET", path: "values", query: { prefix, limit: 1_000, view, after },
-        returns: ["items"], feature: "values.snapshot", since: "0.5.0",
+        returns: ["items"],
       };
       const page = await transport.persist({ kind: "free", signal, timeoutMs, endpoint },
         async (turn) => {

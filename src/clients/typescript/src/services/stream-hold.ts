@@ -22,7 +22,6 @@ export class StreamHold extends Hold {
   /** Aborts when the stream has failed or is closed. */
   readonly #broken = new Scope();
   readonly #reading: Promise<void>;
-  /** The hold can outlast an upgrade, after which the instance can become passive. */
   readonly #participant: Participant = {
     drain: (why, drainMs) => {
       this.announceEnd(why);

@@ -3,7 +3,6 @@ import { CoterieError } from "../common/errors.js";
 import { checkName } from "../common/names.js";
 import { rejectUnknown } from "../common/options.js";
 import { hexOf, toJson, type Request } from "../common/wire.js";
-import { delayedBody, featureOf } from "../compat/requests.js";
 import { encodeEntry } from "./queue-codec.js";
 import type { QueueDelivery } from "./queue-types.js";
 import type { Change, Transaction } from "./transaction-types.js";
@@ -41,7 +40,6 @@ export function rejectConditions(options: object): void {
   }
 }
 
-/** Omits the parts for queues and journals if they are empty, since older nodes refuse them. */
 export function transactionRequest(transaction: Partial<Transaction>): Request {
   const { then = [], enqueue = [], append = [], ifCurrent, complete, ...others } = transaction;
   const { ifExists = [], ...rest } = others;
@@ -50,23 +48,15 @@ export function transactionRequest(transaction: Partial<Transaction>): Request {
       "'enqueue' and 'append' must be arrays, even for a single entry");
   }
   const delivery = encodeDelivery({ ifCurrent, complete });
-  const entries = enqueue.map(encodeEntry);
-  const parts = {
-    ...(enqueue.length > 0 && { enqueue: entries }),
-    ...(append.length > 0 && { append }),
-    ...(delivery && { delivery }),
-  };
   const existing = [ifExists].flat().map((key) => ({ key, exists: true }));
   const conditions = existing.length > 0 ? [...rest.if ?? [], ...existing] : rest.if;
-  const body = { ...rest, if: conditions, then: then.map(encodeChange), ...parts };
-  return {
-    method: "POST",
-    path: "transactions",
-    body: toJson(body),
-    returns: ["revision"],
-    withDelays: delayedBody(entries, (delayed) => ({ ...body, enqueue: delayed })),
-    feature: Object.keys(parts).length > 0 ? "queues and journals in a transaction" : undefined,
-    ...featureOf(entries),
-    ...(existing.length > 0 && { feature: "'ifExists' in a transaction", since: "0.5.0" }),
-  };
+  const body = toJson({
+    ...rest,
+    if: conditions,
+    then: then.map(encodeChange),
+    enqueue: enqueue.length > 0 ? enqueue.map(encodeEntry) : undefined,
+    append: append.length > 0 ? append : undefined,
+    delivery,
+  });
+  return { method: "POST", path: "transactions", body, returns: ["revision"] };
 }

@@ -21,7 +21,7 @@ export interface Transaction {
   if?: { key: string; revision: number }[];
   /**
    * The keys that must exist, with any revision. If one is missing, the transaction fails with the
-   * code `other_revision` and the revision 0. It requires version 0.5.0.
+   * code `other_revision` and the revision 0.
    */
   ifExists?: string | readonly string[] | undefined;
   /** The operations to apply, in order. */

@@ -265,9 +265,9 @@ export class Values {
   }
 
   /**
-   * Like `list`, but all values are those of one revision. It requires version 0.5.0, and stays at
-   * one node. It throws a `CoterieError` with the code `retention_gap` if that node has restarted,
-   * or if a page of 1,000 values takes you more than a minute. Start again in that case.
+   * Like `list`, but all values are those of one revision. It stays at one node. It throws a
+   * `CoterieError` with the code `retention_gap` if that node has restarted, or if a page of 1,000
+   * values takes you more than a minute. Start again in that case.
    */
   async *snapshot(prefix = "", options: CallOptions = {}): AsyncIterableIterator<Value> {
     checkName("a prefix", prefix);

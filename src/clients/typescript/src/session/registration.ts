@@ -4,7 +4,6 @@ import type { Failure } from "../common/failure.js";
 import type { Data } from "../common/types.js";
 import { nextTurn, pause } from "../common/waiting.js";
 import { hexOf, MAX_BATCH_BYTES, toJson, type Request } from "../common/wire.js";
-import { resultBody } from "../compat/requests.js";
 import type { Answer } from "../transport/reply.js";
 import { ESSENTIAL, type Delivery, type Session } from "./session.js";
 
@@ -88,15 +87,15 @@ export class Registration {
     const { what, message, failure, pauseMs, tookMs = 0, stopped } = outcome;
     const content = typeof message === "object" ? { messageHex: hexOf(message) } : { message };
     if (run) {
-      if (what === "requeue" && this.#session.hasLevel8) {
+      if (what === "requeue") {
         // The leader would refill a hung slot that the pending updates have yet to report.
         const all = [...registrations.get(this.#session)?.values() ?? []];
         await Promise.all(all.map((one) => one.#attempted));
       }
-      const draining = outcome.draining && this.#session.hasLevel8 ? true : undefined;
-      const of = resultBody(
-        { ticket, job: run.job, what, ...content, tookMs, stopped, draining, failure });
-      await this.#session.settle({ method: "POST", path: "session/runs", ...of, isRelease: true });
+      const draining = outcome.draining || undefined;
+      const { job } = run;
+      const body = toJson({ ticket, job, what, ...content, tookMs, stopped, draining, failure });
+      await this.#session.settle({ method: "POST", path: "session/runs", body, isRelease: true });
     } else {
       await this.#addToBatch(toJson({ ticket, what, ...content, pauseMs, failure }));
     }

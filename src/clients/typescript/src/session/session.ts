@@ -8,7 +8,6 @@ import {
   Condition, later, now, pause, Scope, within, type CallLimits, type Signal,
 } from "../common/waiting.js";
 import { requiringQuorum, toJson, type JsonRequest, type Request } from "../common/wire.js";
-import { isEntryNotice } from "../compat/notices.js";
 import { FailureStreak } from "../transport/background-errors.js";
 import { isProxyLimit } from "../transport/call.js";
 import type { Endpoint } from "../transport/endpoint.js";
@@ -37,10 +36,7 @@ export interface Grant {
   validMs: number;
   window: number;
   active: boolean;
-  /** Nodes before 1.0.0 omit it. */
-  nodeActive?: boolean;
-  /** The cluster's feature level. Nodes before 1.2.0 omit it. */
-  level?: number;
+  nodeActive: boolean;
 }
 
 export interface Delivery {
@@ -54,17 +50,15 @@ interface State {
   index: number;
   locks: { request: number; fence: string | null }[];
   stop: string[];
-  /** The tickets in `stop` whose handler timeout has passed. Nodes before 1.0.0 omit it. */
-  timedOut?: string[];
+  /** The tickets in `stop` whose handler timeout has passed. */
+  timedOut: string[];
   active: boolean;
   nodeActive: boolean;
-  level?: number;
 }
 
 interface Polled extends State {
   work: Delivery[];
   tickets: string[];
-  endsOverdueWork?: boolean;
 }
 
 export interface WriteOptions extends CallLimits {
@@ -108,10 +102,6 @@ export class Session {
   /** Whether the latest poll has succeeded or, without polls, an active node granted the lease. */
   hasQuorum: boolean;
   wasPolled = false;
-  /** Whether the node of the latest poll aborts the runs of handlers that ignore a passivation. */
-  endsOverdueWork = false;
-  /** Whether any node has reported feature level 8 or higher. */
-  hasLevel8: boolean;
 
   readonly #grant: Grant;
   readonly #process: string | undefined;
@@ -146,8 +136,7 @@ export class Session {
     const { active } = grant;
     this.state = { index: 0, locks: new Map(), stop: new Set(), timedOut: new Set(), active };
     this.closed = new Promise((resolve) => (this.#onClosed = resolve));
-    this.hasQuorum = grant.nodeActive ?? false;
-    this.hasLevel8 = (grant.level ?? 0) >= 8;
+    this.hasQuorum = grant.nodeActive;
     this.#grant = grant;
     this.#process = process;
     this.#sequence = new Sequence(grant.window, transport.endpoints.length);
@@ -208,8 +197,7 @@ export class Session {
   }
 
   closeRequest(): Request {
-    const lapsed = this.#hasLapsed && this.hasLevel8 ? true : undefined;
-    const body = toJson({ started: [...this.started], lapsed });
+    const body = toJson({ started: [...this.started], lapsed: this.#hasLapsed || undefined });
     const headers = this.#headers(this.#sequence.header(0));
     return { method: "POST", path: "session/close", body, headers };
   }
@@ -368,10 +356,9 @@ export class Session {
     return headers;
   }
 
-  #accept({ index, locks, stop, timedOut, active, nodeActive, level = 0 }: State): void {
+  #accept({ index, locks, stop, timedOut, active, nodeActive }: State): void {
     if (!this.isValid()) throw this.ended.reason;
     this.nodeActive = nodeActive;
-    this.hasLevel8 ||= level >= 8;
     if (index < this.state.index) return;
     const fences = new Map(locks.map(({ request, fence }) => [request, fence]));
     this.state = { index, locks: fences, stop: new Set(stop), timedOut: new Set(timedOut), active };
@@ -453,10 +440,9 @@ export class Session {
     this.#accept(response);
     this.hasQuorum = this.wasPolled = true;
     this.#known = response.tickets;
-    this.endsOverdueWork = response.endsOverdueWork ?? false;
-    const work = response.work.filter((delivery) => !isEntryNotice(delivery));
+    const { work } = response;
     this.#overdue = this.#overdue.filter((ticket) => this.#known.includes(ticket));
-    for (const { ticket, runner } of this.hasLevel8 ? work : []) {
+    for (const { ticket, runner } of work) {
       if (runner === "") this.#overdue.push(`0.${String(BigInt(ticket.slice(2)) & ~NOTICE_BIT)}`);
     }
     if (work.length === 0) this.#drainedIndex = response.index;

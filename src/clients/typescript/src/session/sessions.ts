@@ -3,14 +3,12 @@ import { randomBytes } from "node:crypto";
 
 import { leaseTime } from "../common/clock.js";
 import {
-  CoterieError, hasCode, isCommitted, lacksSupport, unavailable, unless, Unsupported,
-  withCallerStack,
+  CoterieError, hasCode, isCommitted, unavailable, unless, Unsupported, withCallerStack,
 } from "../common/errors.js";
 import {
   hasTimeToRetry, now, pause, Scope, Silence, within, type CallLimits, type Priority, type Signal,
 } from "../common/waiting.js";
 import { toJson, type JsonRequest, type Request } from "../common/wire.js";
-import { withDueTimes } from "../compat/requests.js";
 import type { Answer } from "../transport/reply.js";
 import type { Transport } from "../transport/transport.js";
 import type { Identity } from "./identity.js";
@@ -168,21 +166,17 @@ export class Sessions {
     return this.use(options, (session, remaining) => {
       if (session) return action(session, remaining);
       throw this.identity.usesSessions
-        ? new Unsupported(`${feature} requires sessions: upgrade all nodes to 0.4.0`)
+        ? new Unsupported(`${feature} requires sessions, which a gossip-only node does not support`)
         : new CoterieError("bad_argument", `${feature} requires sessions, which are turned off`);
     });
   }
 
   /** Executes a write exactly once if sessions are available, and at most once otherwise. */
   write(request: Request, options: UseOptions, resentAfter?: number): Promise<Answer> {
-    if (!request.withDelays) return this.#write(request, options, resentAfter);
-    const { fallbacks } = this.transport;
-    const deadline = now() + this.transport.timeoutOf(options);
-    return withDueTimes(fallbacks, request, (accepted) => {
-      const { signal, onLimit } = options;
-      const timeoutMs = Math.max(deadline - now(), 1);
-      return this.#write(accepted, { signal, timeoutMs, onLimit }, resentAfter);
-    });
+    const hasKey = request.headers?.["Idempotency-Key"] !== undefined;
+    if (hasKey) return this.#writeKeyed(request, options, resentAfter);
+    return this.use(options, (session, remaining) =>
+      session ? session.write(request, remaining) : this.transport.send(request, remaining));
   }
 
   async json<T>(request: JsonRequest, options: CallLimits): Promise<T> {
@@ -192,13 +186,6 @@ export class Sessions {
   /** Returns the requests that close the sessions, for use after the event loop has ended. */
   closeRequests(): Request[] {
     return this.#unclosed().map((session) => session.closeRequest());
-  }
-
-  #write(request: Request, options: UseOptions, resentAfter?: number): Promise<Answer> {
-    const hasKey = request.headers?.["Idempotency-Key"] !== undefined;
-    if (hasKey) return this.#writeKeyed(request, options, resentAfter);
-    return this.use(options, (session, remaining) =>
-      session ? session.write(request, remaining) : this.transport.send(request, remaining));
   }
 
   /** A write that has an idempotency key can continue in the next session. */
@@ -255,7 +242,7 @@ export class Sessions {
   }
 
   async #open(signal: AbortSignal): Promise<Session | undefined> {
-    const session = await unless(lacksSupport, this.#request(signal));
+    const session = await unless("not_found", this.#request(signal));
     if (!session) {
       this.transport.fallbacks.begin("sessions", async () =>
         await this.#awaitOpening(Infinity, { background: true }) !== undefined);
@@ -304,8 +291,8 @@ export class Sessions {
         return new Session(transport, grant, firstSentAt, fields.process);
       } catch (error) {
         // A client that has had a session never falls back, because it would lose its cursors and
-        // its passive state. The refusal comes from a node that is gossip-only or out of date.
-        this.#lastFailure = this.#current && lacksSupport(error)
+        // its passive state. The refusal comes from a gossip-only node.
+        this.#lastFailure = this.#current && hasCode(error, "not_found")
           ? unavailable(error.message, error)
           : error;
         throw this.#lastFailure;

@@ -5,11 +5,9 @@ import { Readable } from "node:stream";
 import { ignore } from "../common/errors.js";
 import { now, Scope } from "../common/waiting.js";
 import type { Request } from "../common/wire.js";
-import { BatchSupport } from "../compat/batches.js";
-import { Fallbacks } from "../compat/fallbacks.js";
-import { NewParameters } from "../compat/requests.js";
 import { Address, type Credentials } from "./address.js";
 import { encode, encodeBatch, FrameParser, REQUESTS_TYPE, RESPONSES_TYPE } from "./batch-codec.js";
+import { BatchSupport } from "./batch-support.js";
 import { Call, MOVED, type Attempt } from "./call.js";
 import { Pool, type Connection } from "./connection.js";
 import { buffering, Flight, type Reader } from "./flight.js";
@@ -25,18 +23,16 @@ export class Endpoint {
   readonly #pool: Pool;
   /** The headers that every request carries. */
   readonly #headers: string;
-  readonly #parameters: NewParameters;
   readonly #batches: BatchSupport;
   /** Each lane is created on first use. */
   readonly #lanes = new Map<LaneName, Lane>();
 
-  constructor(address: string, { token, ca }: Credentials = {}, fallbacks = new Fallbacks()) {
+  constructor(address: string, { token, ca }: Credentials = {}) {
     this.#address = new Address(address, ca);
     this.#pool = new Pool(this.#address);
     this.#headers = `Host: ${this.#address.host}\r\nAccept-Encoding: identity` +
       (this.isTcp && token ? `\r\nAuthorization: Bearer ${token}` : "");
-    this.#parameters = new NewParameters(fallbacks);
-    this.#batches = new BatchSupport(fallbacks, () => this.#probe(), () => {
+    this.#batches = new BatchSupport(() => this.#probe(), () => {
       for (const lane of this.#lanes.values()) lane.schedule();
     });
   }
@@ -47,12 +43,27 @@ export class Endpoint {
 
   /** Sends a request once. `headers` are added to those of the request. */
   call(request: Request, attempt: Attempt, headers?: Request["headers"]): Promise<Answer> {
-    return this.#parameters.negotiate(request, (adapted) => this.#call(adapted, attempt, headers));
+    return new Promise((resolve, reject) => {
+      const call = new Call(this.#address.name, request, attempt, headers, resolve, reject);
+      if (call.isSettled) return;
+      if (request.hasOwnConnection || request.waitMs !== undefined) this.#sendAlone(call, ignore);
+      else this.#lane(laneOf(call)).add(call);
+    });
   }
 
   /** Opens a stream. The attempt's signal and limits apply until the response begins. */
   open<L extends Line>(request: Request, attempt: Attempt): Promise<Stream<L>> {
-    return this.#parameters.negotiateAfresh(request, (adapted) => this.#open(adapted, attempt));
+    const sentAt = now();
+    return this.#exchange(request, { ...attempt, isUntimed: true }, (call, head, connection) => {
+      if (head.status >= 300) {
+        return buffering(head, (reply) => { call.fail(refusalOf(reply)); });
+      }
+      connection.watchSilence(0);
+      if (!attempt.background) connection.socket?.ref();
+      const [body, reader] = streamOf(connection);
+      call.succeed(new Stream<L>(body, sentAt, this.#address.name, attempt));
+      return reader;
+    });
   }
 
   /** Closes the pooled connections, so that a load balancer can choose another node. */
@@ -70,15 +81,6 @@ export class Endpoint {
   close(): void {
     for (const lane of this.#lanes.values()) lane.fail(new Error("the client is closed"), Boolean);
     this.#pool.close();
-  }
-
-  #call(request: Request, attempt: Attempt, headers?: Request["headers"]): Promise<Answer> {
-    return new Promise((resolve, reject) => {
-      const call = new Call(this.#address.name, request, attempt, headers, resolve, reject);
-      if (call.isSettled) return;
-      if (request.hasOwnConnection || request.waitMs !== undefined) this.#sendAlone(call, ignore);
-      else this.#lane(laneOf(call)).add(call);
-    });
   }
 
   #lane(name: LaneName): Lane {
@@ -106,11 +108,10 @@ export class Endpoint {
       return buffering(head, (reply) => {
         const isTooLarge = reply.status === 413;
         if (!isTooLarge) this.#batches.doubt();
-        // No item has started, so the calls return to their lane.
-        const isUnsent = isTooLarge || this.#batches.isRefusal(refusalOf(reply));
         for (const call of calls) {
           call.travelsAlone = isTooLarge;
-          if (isUnsent) call.isSent = false;
+          // No item of an oversized batch has started, so the calls return to their lane.
+          if (isTooLarge) call.isSent = false;
           else call.fail(refusalOf(reply));
         }
       });
@@ -130,20 +131,6 @@ export class Endpoint {
         if (isBatchResponse(head)) call.succeed(undefined);
         else call.fail(refusalOf(reply));
       }));
-  }
-
-  #open<L extends Line>(request: Request, attempt: Attempt): Promise<Stream<L>> {
-    const sentAt = now();
-    return this.#exchange(request, { ...attempt, isUntimed: true }, (call, head, connection) => {
-      if (head.status >= 300) {
-        return buffering(head, (reply) => { call.fail(refusalOf(reply, request)); });
-      }
-      connection.watchSilence(0);
-      if (!attempt.background) connection.socket?.ref();
-      const [body, reader] = streamOf(connection);
-      call.succeed(new Stream<L>(body, sentAt, this.#address.name, attempt));
-      return reader;
-    });
   }
 
   /** Sends a request on a connection of its own. The reader must settle the call. */

@@ -1,6 +1,6 @@
 // A queue of calls to one node, which leave in a limited number of concurrent requests.
 import { List } from "../common/list.js";
-import type { BatchSupport } from "../compat/batches.js";
+import type { BatchSupport } from "./batch-support.js";
 import type { Call } from "./call.js";
 
 const MAX_BATCH_CALLS = 256;

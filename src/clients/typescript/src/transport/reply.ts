@@ -1,7 +1,6 @@
 // Interprets the response to one request, and recognizes a response that no node has sent.
-import { errorOf, markCommitted, type Problem } from "../common/errors.js";
+import { errorOf, markCommitted, Unsupported, type Problem } from "../common/errors.js";
 import { fromJson, type Request } from "../common/wire.js";
-import { explainUnsupported } from "../compat/requests.js";
 import type { Head } from "./response-parser.js";
 
 const NO_JSON = Object.freeze({});
@@ -50,7 +49,7 @@ export function outcomeOf(reply: Reply, request: Request): Answer | Error {
     const problem = problemOf(body);
     if (problem?.code === "not_found" && problem.requiredLevel === undefined) return MISSING;
   }
-  if (status >= 300) return refusalOf(reply, request);
+  if (status >= 300) return refusalOf(reply);
   const index = Number(reply.index ?? 0) || 0;
   if (request.returns === "value") {
     const revision = Number(/^(?:W\/)?"(\d+)"$/.exec(reply.etag ?? "")?.[1]);
@@ -67,12 +66,13 @@ export function outcomeOf(reply: Reply, request: Request): Answer | Error {
 }
 
 /** Returns the error for a response that is not the expected success. */
-export function refusalOf({ status, index, retryAfter, body }: Reply, request?: Request): Error {
+export function refusalOf({ status, index, retryAfter, body }: Reply): Error {
   const problem = problemOf(body);
   if (status < 400 || !problem) return new ForeignResponse(status);
   const retryAfterMs = retryAfter === undefined ? undefined : 1_000 * (Number(retryAfter) || 1);
   const refusal = errorOf(problem, retryAfterMs);
-  const error = (request && explainUnsupported(refusal, problem.requiredLevel, request)) ?? refusal;
+  const isLevelLow = problem.requiredLevel !== undefined;
+  const error = isLevelLow ? new Unsupported(refusal.message, refusal) : refusal;
   if (index !== undefined) markCommitted(error);
   return error;
 }

@@ -9,11 +9,11 @@ import {
   backoffMs, hasTimeToRetry, now, pause, Scope, within, type CallLimits, type Priority, type Signal,
 } from "../common/waiting.js";
 import type { JsonRequest, Request } from "../common/wire.js";
-import type { Fallbacks } from "../compat/fallbacks.js";
 import { Addresses, STATUS } from "./addresses.js";
 import { BackgroundErrors, FailureStreak } from "./background-errors.js";
 import { isProxyLimit, MOVED, QueueTimeout, type Attempt } from "./call.js";
 import type { Endpoint } from "./endpoint.js";
+import { Fallbacks } from "./fallbacks.js";
 import type { Answer } from "./reply.js";
 import { SILENCE_MS, type Line, type Stream } from "./stream.js";
 
@@ -120,19 +120,18 @@ export class Transport {
   /** Detaches from a managed node, after the last connection has been closed. */
   afterClose: (() => Promise<void>) | undefined;
   readonly endpoints: readonly Endpoint[];
-  readonly fallbacks: Fallbacks;
+  readonly fallbacks = new Fallbacks();
   readonly addresses: Addresses;
   readonly #sessionTtlMs: number | undefined;
   readonly #closing = new Scope();
   readonly #closed = new Scope();
 
-  constructor(endpoints: Endpoint[], fallbacks: Fallbacks, options: TransportOptions) {
+  constructor(endpoints: Endpoint[], options: TransportOptions) {
     if (!endpoints[0]) throw new CoterieError("bad_argument", "the list of addresses is empty");
     this.timeoutMs = options.timeoutMs;
     this.isLazy = options.isLazy;
     this.errors = new BackgroundErrors(options.onError);
     this.endpoints = endpoints;
-    this.fallbacks = fallbacks;
     this.#sessionTtlMs = options.sessionTtlMs;
     this.first = endpoints[0];
     this.addresses = new Addresses(this, options.followsNode);
