@@ -4,7 +4,7 @@
 usage: COTERIE=path/to/coterie [NODE=another/node] typescript.py [--timing | --record-api]
 NODE runs the examples and the tests; the tools run with the node on the PATH.
 --timing runs only the cases that depend on real time, without packing or linting.
---record-api rewrites typescript-released-api.txt from the commits in tests/released/versions.txt. Run it after a release.
+--record-api rewrites typescript-released-api.txt from the last commit in tests/released/versions.txt. Run it after a release.
 """
 
 import concurrent.futures
@@ -186,20 +186,15 @@ def prepare(build: pathlib.Path) -> None:
 
 
 def record_api(build: pathlib.Path) -> None:
-    """Lists under each version the lines that no earlier version has."""
+    """Describes the declarations of the latest release."""
     prepare(build)
     (build / "tests/package.json").write_text('{"type": "module"}\n')
-    lines = {"# The released API of the TypeScript client. `typescript.py --record-api` writes this file.": None}
-    for release in (HERE.parent / "released/versions.txt").read_text().splitlines():
-        version, commit = release.split()
-        if not subprocess.check_output(["git", "ls-tree", commit], cwd=SOURCE):
-            continue
-        (build / version).mkdir()
-        subprocess.run(["tar", "-x"], input=subprocess.check_output(["git", "archive", commit], cwd=SOURCE), cwd=build / version, check=True)
-        subprocess.run(["node_modules/.bin/tsc", "--project", version, "--emitDeclarationOnly", "--noCheck"], cwd=build, check=True)
-        described = subprocess.check_output(["node", "tests/declarations.js", version], cwd=build, text=True)
-        lines |= dict.fromkeys([f"# {version}", *described.splitlines()])
-    RELEASED_API.write_text("".join(f"{line}\n" for line in lines))
+    version, commit = (HERE.parent / "released/versions.txt").read_text().split()[-2:]
+    (build / version).mkdir()
+    subprocess.run(["tar", "-x"], input=subprocess.check_output(["git", "archive", commit], cwd=SOURCE), cwd=build / version, check=True)
+    subprocess.run(["node_modules/.bin/tsc", "--project", version, "--emitDeclarationOnly", "--noCheck"], cwd=build, check=True)
+    described = subprocess.check_output(["node", "tests/declarations.js", version], cwd=build, text=True)
+    RELEASED_API.write_text(f"# The API of the TypeScript client {version}. `typescript.py --record-api` writes this file.\n{described}")
 
 
 def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:

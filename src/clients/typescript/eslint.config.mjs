@@ -16,8 +16,6 @@ export default [
     extends: [ts.configs.strictTypeChecked],
     languageOptions: { parserOptions: { project: true } },
     rules: {
-      // The package itself must read the older names, which are also those of the HTTP API.
-      "@typescript-eslint/no-deprecated": "off",
       "@typescript-eslint/restrict-template-expressions": ["error", { allowNumber: true }],
       "no-restricted-syntax": ["error", {
         selector: `BinaryExpression[operator="instanceof"][right.name=/^(${builtIns.join("|")})$/]`,

@@ -1,5 +1,5 @@
 // Each option of the CLI's service commands needs a counterpart in the client's declarations: the
-// same name in camel case, with "Ms" after a duration. Deprecated names do not count.
+// same name in camel case, with "Ms" after a duration.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 
@@ -92,16 +92,8 @@ await test("each option of the CLI's services has a counterpart", () => {
   assert.deepEqual(options.filter((option) => !hasCounterpart(option)).map(titleOf), []);
 });
 
-await test("a new option and an older name have no counterpart", () => {
+await test("an option that the client lacks has no counterpart", () => {
   for (const name of ["new", "pause", "key-window"]) {
     assert(!hasCounterpart({ words: ["queue", "set"], name, value: "DURATION" }), name);
   }
-});
-
-await test("the older names are marked deprecated", () => {
-  for (const name of [
-    "Queue.aside", "Election.lead", "Retry.pauseMs", "QueueWorkerOptions.atATime", "QueueInfo.due",
-    "InvalidateOptions.mark", "QueueSettings.mostBytes", "AddOptions.key", "AppendOptions.key",
-    "QueueEntry.key", "JobOrder.retryPauseMs", "NewToken.names",
-  ]) assert(membersOf(...name.split("."))[0].isDeprecated, name);
 });

@@ -1,6 +1,6 @@
 // Describes the public API of a built package with the TypeScript compiler, one member a line.
 // usage: node declarations.js PACKAGE_DIRECTORY
-import { existsSync, realpathSync } from "node:fs";
+import { realpathSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -36,13 +36,12 @@ const isPublic = (node) =>
   !(ts.getCombinedModifierFlags(node) & ts.ModifierFlags.NonPublicAccessibilityModifier) &&
   !(node.name && ts.isPrivateIdentifier(node.name));
 
-/** Returns the names of a method's parameters and of their fields, except for deprecated ones. */
+/** Returns the names of a method's parameters and of their fields. */
 function optionsOf(checker, { parameters }) {
   const fields = parameters.map((parameter) => checker.getTypeAtLocation(parameter))
     .flatMap((type) => (type.isUnion() ? type.types : type))
     .filter((type) => type.flags & ts.TypeFlags.StructuredType)
-    .flatMap((type) => checker.getPropertiesOfType(type))
-    .filter((field) => !field.getJsDocTags(checker).some((tag) => tag.name === "deprecated"));
+    .flatMap((type) => checker.getPropertiesOfType(type));
   return [...parameters.map((one) => textOf(one.name)), ...fields.map((field) => field.name)];
 }
 
@@ -50,8 +49,7 @@ function optionsOf(checker, { parameters }) {
 export function exportsOf(packageDirectory) {
   const directory = join(realpathSync(packageDirectory), "dist");
   const files = Object.entries(ENTRY_POINTS)
-    .map(([id, name]) => [id, join(directory, `${name}.d.ts`)])
-    .filter(([, file]) => existsSync(file));
+    .map(([id, name]) => [id, join(directory, `${name}.d.ts`)]);
   const program = compile(files.map(([, file]) => file));
   const checker = program.getTypeChecker();
   // Inherited members count, unless another package declares them.
@@ -62,7 +60,6 @@ export function exportsOf(packageDirectory) {
         name: textOf(node.name),
         type: typeOf(node),
         isOptional: Boolean(symbol.flags & ts.SymbolFlags.Optional),
-        isDeprecated: Boolean(ts.getJSDocDeprecatedTag(node)),
         options: () => optionsOf(checker, node),
       })));
   return files.flatMap(([id, file]) => {

@@ -99,7 +99,7 @@ await timingTest("a Retry sets the backoff after a timeout, but not after a clos
   const worker = await (await node.connect()).queue("q").work(async ({ id }, { signal }) => {
     started.push(id);
     await aborted(signal);
-    throw new Retry("later", { pauseMs: 7 });
+    throw new Retry("later", { backoffMs: 7 });
   }, { concurrency: 2, graceMs: 0 });
   await node.publish(11, { work: [delivery(1), delivery(2)] });
   await eventually(() => started.length === 2);

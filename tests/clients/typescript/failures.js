@@ -168,7 +168,8 @@ await test("an entry waits for its handler even if the middleware does not", asy
     await turn();
     throw new Reject(String(bytes));
   });
-  assert.equal((await eventually(async () => (await all(queue.aside()))[0])).error, "replaced");
+  const dead = await eventually(async () => (await all(queue.deadLetters()))[0]);
+  assert.equal(dead.error, "replaced");
 });
 
 await cluster.close();

@@ -103,7 +103,7 @@ await test("a killed node: holds, feeds and workers", async (use) => {
     if (isKilled) return done.add(id);
     stopped.push(aborted(signal));
     throw await stopped.at(-1);
-  }, { ...quiet, atATime: 2 });
+  }, { ...quiet, concurrency: 2 });
   await other.queue("killed").addAll(["1", "2", "3", "4", "5"]);
 
   const ids = [];

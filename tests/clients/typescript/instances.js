@@ -35,12 +35,12 @@ await test("workers accept numbers from the environment", async (use) => {
 await test("an invalid backoff does not end the session", async (use) => {
   const held = use(await cluster.lock("backoff"));
   const queue = cluster.queue("backoff");
-  await queue.configure({ pauseMs: 3_600_000 });
+  await queue.configure({ backoffMs: 3_600_000 });
   await queue.addAll(["1e15", "-1", "NaN"]);
   use(await queue.work(({ message }) => {
-    throw new Retry("not yet", { pauseMs: Number(message) });
+    throw new Retry("not yet", { backoffMs: Number(message) });
   }));
-  await eventually(() => queue.info(), ({ later }) => later === 3);
+  await eventually(() => queue.info(), ({ delayed }) => delayed === 3);
   assert(held.valid);
 });
 

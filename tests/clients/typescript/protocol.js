@@ -170,10 +170,10 @@ await test("an empty key is no key, and an indeterminate write keeps its key", a
       : call.refuse(403, "not_allowed", "no"),
   });
   const cluster = await node.connect();
-  await cluster.queue("q").addAll([{ message: "m", key: "" }], { key: "" });
+  await cluster.queue("q").addAll([{ message: "m", idempotencyKey: "" }], { idempotencyKey: "" });
   const [{ body, sequence }] = node.seen("POST queue-batches");
   assert.deepEqual([body.entries, sequence], [[{ message: "m" }], "1 0 0 automatic"]);
-  const appended = cluster.journal("j").append("m", { key: "k" });
+  const appended = cluster.journal("j").append("m", { idempotencyKey: "k" });
   await assert.rejects(appended, { code: "indeterminate", key: "k" });
 });
 

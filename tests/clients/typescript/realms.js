@@ -47,8 +47,8 @@ await test("calls fail if a socket's error comes from another realm", async (use
 
 await test("a worker obeys the errors of another copy", async (use) => {
   const errors = [
-    new other.Reject("bad"), new other.Postpone(5, "busy"), new other.Retry("soon", { pauseMs: 7 }),
-    runInContext("new TypeError('broken')", realm),
+    new other.Reject("bad"), new other.Postpone(5, "busy"),
+    new other.Retry("soon", { backoffMs: 7 }), runInContext("new TypeError('broken')", realm),
   ];
   const results = await resultsOf(use, errors);
   assert.deepEqual(results.map((one) => [one.what, one.message, one.pause_ms]), [

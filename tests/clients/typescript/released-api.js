@@ -1,5 +1,6 @@
-// The declarations must still satisfy every line of typescript-released-api.txt. The compiler
-// decides about each line that has changed, so a signature may gain options or type parameters.
+// The declarations must still satisfy every line of typescript-released-api.txt, except for the
+// listed removals. The compiler decides about each line that has changed, so a signature may gain
+// options or type parameters.
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 
@@ -7,6 +8,39 @@ import ts from "typescript";
 
 import { compile, describe, exportsOf, requiredOf } from "./declarations.js";
 import { test, world } from "./harness.js";
+
+/** The removed members of each type, or "*" for the whole type. The changelog lists them too. */
+const REMOVED = {
+  AddAllOptions: "key",
+  AddOptions: "key",
+  AppendOptions: "key",
+  Election: "lead",
+  EntryStatus: "key",
+  InvalidateOptions: "mark",
+  JobOrder: "retryPauseMs",
+  NewQueueEntry: "key",
+  NewToken: "names",
+  Queue: "aside",
+  QueueDetails: "aside behind due later options taken",
+  QueueEntry: "key",
+  QueueInfo: "aside behind due later options taken",
+  QueueSettings: "*",
+  QueueWorkerOptions: "atATime",
+  ReceivedEntry: "key",
+  Retry: "pauseMs",
+  TokenInfo: "names",
+};
+
+/** The same removals within declarations. A field whose alias was required is now required. */
+const REWRITTEN = [
+  [/^(Queue<.*>\.configure: .*) & QueueSettings(.*) & QueueSettings/, "$1$2"],
+  [/^(Retry: new .*) pauseMs\?: number;/, "$1"],
+  [/^(CacheEvent = .*) mark\?: undefined;(.*) tag\?: string; mark:/, "$1$2 tag:"],
+  [/^((?:EntryStatus|QueueEntry|ReceivedEntry) requires .*) key /, "$1 idempotencyKey "],
+  [/^((?:EntryStatus|QueueEntry|ReceivedEntry)\.idempotencyKey)\?/, "$1"],
+  [/^(TokenInfo requires .*) names /, "$1 prefixes "],
+  [/^(TokenInfo\.prefixes)\?/, "$1"],
+];
 
 const exported = exportsOf("node_modules/coterie");
 const LINE = /^(\w+)(<.*?>)?(?: requires (.*)| = (.*)|: (.*)|\.([^:?]+)(\?)?: (.*))$/;
@@ -47,10 +81,18 @@ function brokenAmong(lines) {
   ]));
 }
 
-await test("the declarations have all released names, members and signatures", () => {
+function isRemoved(line) {
+  const [, type, member] = /^(\w+)(?:(?:<.*?>)?\.(\w+))?/.exec(line);
+  return REMOVED[type] === "*" || REMOVED[type]?.split(" ").includes(member);
+}
+
+await test("the declarations have all released names and signatures, except those removed", () => {
   const lines = readFileSync(world.releasedApi, "utf8").match(/^[^#\n].*/gm);
   assert(lines.length > 1_000);
-  assert.deepEqual(brokenAmong(lines), new Map());
+  const kept = lines.filter((line) => !isRemoved(line))
+    .map((line) => REWRITTEN.reduce((text, change) => text.replace(...change), line));
+  assert.deepEqual(brokenAmong(kept), new Map());
+  assert.deepEqual(describe(exported).filter(isRemoved), []);
 });
 
 await test("a released program's test doubles compile, and typed handles keep their types", () => {
@@ -61,7 +103,7 @@ await test("a released program's test doubles compile, and typed handles keep th
       Partial<Cluster>;
     ["a"].map(cluster.queue, cluster) satisfies Queue[];
     class Limited extends Base {
-      constructor(readonly backoffMs: number) { super("", { pauseMs: backoffMs }); }
+      constructor(readonly backoffMs: number) { super("", { backoffMs }); }
     }
     const declared: TypedQueue<number> = cluster.queue("q", "json");
     cluster.queue("q", numbers).work(({ value }) => value satisfies number);

@@ -117,14 +117,14 @@ await test("watches, and how they end", async () => {
 
 await test("a queue's settings, dead letters and removal", async () => {
   const queue = cluster.queue("q");
-  assert.equal((await queue.configure({ attempts: 1, pauseMs: 1 })).attempts, 1);
-  const id = await queue.add({ message: "first", key: "größe", priority: 9 });
-  assert.equal(await queue.add({ message: "twice", key: "größe" }), id);
+  assert.equal((await queue.configure({ attempts: 1, backoffMs: 1 })).attempts, 1);
+  const id = await queue.add({ message: "first", idempotencyKey: "größe", priority: 9 });
+  assert.equal(await queue.add({ message: "twice", idempotencyKey: "größe" }), id);
   const other = await queue.add("second");
   const worker = await queue.work(({ message }) => assert.fail(message), { onError() {} });
-  await eventually(() => queue.info(), ({ aside }) => aside === 2);
+  await eventually(() => queue.info(), ({ dead }) => dead === 2);
   await worker.close();
-  assert.deepEqual((await all(queue.aside())).map(({ error }) => error), ["first", "second"]);
+  assert.deepEqual((await all(queue.deadLetters())).map(({ error }) => error), ["first", "second"]);
   assert((await queue.retry(id)) && (await queue.remove(other)));
   await queue.drop();
   await assert.rejects(queue.info(), { code: "not_found" });
@@ -183,27 +183,15 @@ await test("malformed filters and deliveries change nothing", async () => {
   assert.deepEqual(left.map((one) => [one.id, one.traceparent]), [[id, undefined]]);
 });
 
-await test("standard names and their aliases have the same effect", async (use) => {
-  for (const option of ["concurrency", "atATime"]) {
-    const queue = cluster.queue(`names.${option.toLowerCase()}`);
-    await queue.add("entry");
-    use(await queue.work(({ attempt }) => {
-      throw attempt === 1 ? new Retry("not yet", { pauseMs: 1 }) : new Reject(`attempt ${attempt}`);
-    }, { [option]: 3 }));
-    await eventually(() => queue.info(), ({ places }) => places === 3);
-    const dead = await eventually(async () => (await all(queue.deadLetters()))[0]);
-    assert.equal(dead.error, "attempt 2");
-  }
-  const election = cluster.election("names");
-  use(await election.campaign({ label: "me" }));
-  assert.equal((await election.leader()).label, "me");
-  await assert.rejects(election.lead({ waitMs: 0 }), { code: "held" });
-  const feed = use(cluster.cache("names").follow());
-  await feed.ready;
-  for (const option of ["tag", "mark"]) {
-    await cluster.cache("names").invalidate({ [option]: option });
-    await eventually(async () => (await feed.next()).value.mark === option);
-  }
+await test("a worker has its concurrency, and obeys Retry and Reject", async (use) => {
+  const queue = cluster.queue("outcomes");
+  await queue.add("entry");
+  use(await queue.work(({ attempt }) => {
+    throw attempt === 1 ? new Retry("not yet", { backoffMs: 1 }) : new Reject(`attempt ${attempt}`);
+  }, { concurrency: 3 }));
+  await eventually(() => queue.info(), ({ places }) => places === 3);
+  const dead = await eventually(async () => (await all(queue.deadLetters()))[0]);
+  assert.equal(dead.error, "attempt 2");
 });
 
 await test("a worker that closes finishes its entry, or hands it back", async () => {
@@ -222,15 +210,16 @@ await test("a worker that closes finishes its entry, or hands it back", async ()
   await begunAgain;
   await hasty.close();
   await hasty.done;
-  await eventually(() => queue.info(), ({ taken }) => taken === 0);
-  const { due, totals } = await queue.info();
-  assert.deepEqual([due, totals.done, totals.failed], [1, 1, 0]);
+  await eventually(() => queue.info(), ({ active }) => active === 0);
+  const { ready, totals } = await queue.info();
+  assert.deepEqual([ready, totals.done, totals.failed], [1, 1, 0]);
 });
 
 await test("journals", async (use) => {
   const journal = cluster.journal("log");
-  const ids = await journal.appendAll(["a", { type: "t", message: "b" }], { key: "größe 🔒" });
-  assert.deepEqual(await journal.appendAll(["a", "b"], { key: "größe 🔒" }), ids);
+  const options = { idempotencyKey: "größe 🔒" };
+  const ids = await journal.appendAll(["a", { type: "t", message: "b" }], options);
+  assert.deepEqual(await journal.appendAll(["a", "b"], options), ids);
   const page = await journal.read({ limit: 1 });
   assert.equal((await journal.read({ after: page.after })).items[0].type, "t");
   const feed = use(journal.follow({ after: "now" }));
@@ -266,7 +255,7 @@ await test("caches", async (use) => {
   const cache = cluster.cache("k");
   const feed = use(cache.follow());
   assert.deepEqual(await take(feed, 2), [{ type: "reset" }, { type: "verified", is: true }]);
-  for (const what of [{ key: "a b" }, { mark: "m" }, undefined]) {
+  for (const what of [{ key: "a b" }, { tag: "m" }, undefined]) {
     await cache.invalidate({ ...what, wait: true });
     const event = await eventually(async () => {
       const { value } = await feed.next();
@@ -319,15 +308,15 @@ await test("a journal's cursor and settings", async () => {
 
 await test("the options of a queue add, and empty keys", async () => {
   const queue = cluster.queue("keys");
-  const id = await queue.add("m", { key: "k", delayMs: 3_600_000 });
-  assert.equal(await queue.add({ message: "m", key: "k" }), id);
-  const batch = [{ message: "a", key: "" }, { message: "b", key: "" }];
-  const ids = await queue.addAll(batch, { key: "batch" });
-  assert.deepEqual(await queue.addAll(batch, { key: "batch" }), ids);
-  await queue.addAll(batch, { key: "" });
-  await queue.addAll(batch, { key: "" });
+  const id = await queue.add("m", { idempotencyKey: "k", delayMs: 3_600_000 });
+  assert.equal(await queue.add({ message: "m", idempotencyKey: "k" }), id);
+  const batch = [{ message: "a", idempotencyKey: "" }, { message: "b", idempotencyKey: "" }];
+  const ids = await queue.addAll(batch, { idempotencyKey: "batch" });
+  assert.deepEqual(await queue.addAll(batch, { idempotencyKey: "batch" }), ids);
+  await queue.addAll(batch, { idempotencyKey: "" });
+  await queue.addAll(batch, { idempotencyKey: "" });
   const info = (await cluster.queues()).find((one) => one.name === "keys");
-  assert.deepEqual([info.ready, info.delayed, info.due, info.later], [6, 1, 6, 1]);
+  assert.deepEqual([info.ready, info.delayed], [6, 1]);
 });
 
 await test("a counter above 2^53 is exact", async () => {

@@ -77,12 +77,6 @@ export class Unsupported extends CoterieError {
   }
 }
 
-/** @internal Returns the error for an option that is given under both of its names. */
-export function conflictingNames(standard: string, older: string): CoterieError {
-  return new CoterieError("bad_argument",
-    `'${standard}' and its older name '${older}' are both given: pass only '${standard}'`);
-}
-
 /**
  * Throw this from a handler to have its queue entry or journal batch redelivered. `backoffMs`
  * overrides the default backoff. A queue entry with no attempts left is dead-lettered.
@@ -91,22 +85,10 @@ export class Retry extends Error {
   static { brand(this, "Retry"); }
   override readonly name = "Retry";
   readonly backoffMs: number | undefined;
-  /** @deprecated Use `backoffMs`. */
-  readonly pauseMs: number | undefined;
 
-  constructor(message: string, options: {
-    backoffMs?: number;
-    /** @deprecated Use `backoffMs`. */
-    pauseMs?: number;
-  } = {}) {
+  constructor(message: string, { backoffMs }: { backoffMs?: number } = {}) {
     super(message);
-    const { backoffMs, pauseMs } = options;
-    // Another `Retry` has both names, and can be passed as the options.
-    if (backoffMs !== undefined && pauseMs !== undefined && !(options instanceof Retry)) {
-      throw conflictingNames("backoffMs", "pauseMs");
-    }
-    const given = backoffMs ?? pauseMs;
-    this.backoffMs = this.pauseMs = given && Math.ceil(given);
+    this.backoffMs = backoffMs && Math.ceil(backoffMs);
   }
 }
 

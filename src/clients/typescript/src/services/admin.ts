@@ -1,6 +1,6 @@
 // The operator's routes: instances, sessions, nodes, tokens and events.
-import { Aliases } from "../common/aliases.js";
 import { CoterieError } from "../common/errors.js";
+import { HttpNames } from "../common/http-names.js";
 import { checkName } from "../common/names.js";
 import { CALL, checkInteger, rejectUnknown } from "../common/options.js";
 import type { CallOptions, Guard, Status } from "../common/types.js";
@@ -12,7 +12,7 @@ import { MAX_PAUSE_MS } from "./shift.js";
 
 /** These changes wait for a drain or an election. */
 const CHANGE = { method: "PATCH", hasOwnConnection: true, returns: ["node"] } as const;
-const PREFIXES = new Aliases({ prefixes: "names" });
+const TOKEN = new HttpNames("a token", { prefixes: "names" });
 
 export interface NodeChange {
   active?: boolean;
@@ -33,8 +33,6 @@ export interface NewToken {
   role: "read" | "write" | "operate";
   /** Limits the token to names that have one of these prefixes. */
   prefixes?: string[];
-  /** @deprecated Use `prefixes`. */
-  names?: string[];
   /** The token's time to live, by this machine's clock. By default, it does not expire. */
   ttlMs?: number;
   /** The time at which the token expires. It excludes `ttlMs`. */
@@ -44,10 +42,7 @@ export interface NewToken {
 export interface TokenInfo {
   id: string;
   role: NewToken["role"];
-  /** It is set on every token that the client returns, but is not enumerable. */
-  prefixes?: string[];
-  /** @deprecated Use `prefixes`. */
-  names: string[];
+  prefixes: string[];
   ends: string | null;
 }
 
@@ -58,11 +53,11 @@ export interface NodeEvent extends Record<string, string | number> {
   kind: string;
 }
 
-function encodeToken({ ttlMs, ...given }: NewToken): NewToken {
-  const token = PREFIXES.toOlder(given);
+function encodeToken({ ttlMs, ...given }: NewToken): object {
+  const token = TOKEN.encode(given);
   if (ttlMs === undefined) return token;
   checkInteger("ttlMs", ttlMs, 1, MAX_PAUSE_MS);
-  if (token.ends === undefined) return { ...token, ends: new Date(Date.now() + ttlMs) };
+  if (given.ends === undefined) return { ...token, ends: new Date(Date.now() + ttlMs) };
   throw new CoterieError("bad_argument", "a token cannot have both ttlMs and ends");
 }
 
@@ -122,8 +117,8 @@ export class Admin {
   /** Returns the API tokens, without their secrets. */
   async tokens(options: CallOptions = {}): Promise<TokenInfo[]> {
     const request = { method: "GET", path: "tokens", returns: ["items"] } as const;
-    const { items } = await this.#json<{ items: TokenInfo[] }>(request, options);
-    return items.map((token) => PREFIXES.addStandard(token));
+    const { items } = await this.#json<{ items: object[] }>(request, options);
+    return items.map((token) => TOKEN.decode(token) as TokenInfo);
   }
 
   /** Creates an API token. Only this result contains the secret, in `token`. */
@@ -135,8 +130,7 @@ export class Admin {
     checkName("a token's name", name);
     const body = toJson(encodeToken(token));
     const request = { method: "POST", path: "tokens", name, body, returns: ["token"] } as const;
-    const added = await this.#json<TokenInfo & { token: string }>(request, options);
-    return PREFIXES.addStandard(added);
+    return TOKEN.decode(await this.#json(request, options)) as TokenInfo & { token: string };
   }
 
   /** Revokes an API token and its sessions. */

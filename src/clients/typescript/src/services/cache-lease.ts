@@ -9,7 +9,7 @@ const MAX_LEASES = 64;
 /** Selects a key, the entries that have a tag, or everything. A key may come with a new value. */
 export interface Invalidation {
   key?: string;
-  mark?: string;
+  tag?: string;
   copy?: Content & { schema: number };
 }
 
@@ -42,7 +42,7 @@ type Item = { schema?: number } &
 
 function invalidationOf(item: Item, acceptsCopy: boolean): Invalidation {
   const { key, keyHex, mark, markHex, value, valueHex, schema = 0 } = item;
-  if ((key ?? keyHex) === undefined) return { mark: contentOf(mark, markHex).text };
+  if ((key ?? keyHex) === undefined) return { tag: contentOf(mark, markHex).text };
   const hasCopy = acceptsCopy && (value ?? valueHex) !== undefined;
   const copy = hasCopy ? { ...contentOf(value, valueHex), schema } : undefined;
   return { key: contentOf(key, keyHex).text, copy };

@@ -1,5 +1,4 @@
 // Invalidations of a cache. What it holds stays with the program.
-import { Aliases } from "../common/aliases.js";
 import { checkName } from "../common/names.js";
 import { CALL, FEED, warnUnknown } from "../common/options.js";
 import type { CallOptions, FeedOptions } from "../common/types.js";
@@ -14,8 +13,6 @@ export interface InvalidateOptions extends CallOptions {
   key?: string | undefined;
   /** Invalidates only the entries that have this cache tag. */
   tag?: string | undefined;
-  /** @deprecated Use `tag`. */
-  mark?: string | undefined;
   /**
    * If true, the call resolves only after all live nodes have received the invalidation. It fails
    * with the code `no_quorum` if it cannot reach a node that has a quorum in time.
@@ -33,23 +30,14 @@ export interface InvalidateOptions extends CallOptions {
  */
 export type CacheEvent =
   | { type: "reset" }
-  | { type: "invalidated"; key: string; tag?: undefined; mark?: undefined }
-  | {
-    type: "invalidated";
-    key?: undefined;
-    /** It is set whenever `key` is not, but is not enumerable. */
-    tag?: string;
-    /** @deprecated Use `tag`. */
-    mark: string;
-  }
+  | { type: "invalidated"; key: string; tag?: undefined }
+  | { type: "invalidated"; key?: undefined; tag: string }
   | { type: "verified"; is: boolean };
 
 type CacheLine =
   | { type: "reset" }
   | { type: "invalidated"; key?: string; keyHex?: string; mark?: string; markHex?: string }
   | { type: "verified"; is: boolean };
-
-const TAG = new Aliases({ tag: "mark" });
 
 /** @internal Sends a change to all users of a cache. */
 export async function broadcast(
@@ -84,8 +72,8 @@ export class Cache {
   async invalidate(what: InvalidateOptions | string = {}): Promise<void> {
     if (Array.isArray(what) || (what as unknown) === null) checkName("a cache key", what);
     const options = typeof what === "string" ? { key: what } : what;
-    warnUnknown("cache.invalidate", options, [...CALL, "key", "tag", "mark", "wait"]);
-    const query = { key: options.key, mark: options.tag ?? options.mark };
+    warnUnknown("cache.invalidate", options, [...CALL, "key", "tag", "wait"]);
+    const query = { key: options.key, mark: options.tag };
     if (query.key !== undefined) checkName("a cache key", query.key);
     if (query.mark !== undefined) checkName("a cache tag", query.mark);
     await broadcast(this.#transport, { method: "DELETE", name: this.name, query }, options);
@@ -117,8 +105,7 @@ export class Cache {
             break;
           case "invalidated":
             yield (line.key ?? line.keyHex) === undefined
-              ? TAG.addStandard(
-                { type: "invalidated", mark: contentOf(line.mark, line.markHex).text } as const)
+              ? { type: "invalidated", tag: contentOf(line.mark, line.markHex).text }
               : { type: "invalidated", key: contentOf(line.key, line.keyHex).text };
         }
       },

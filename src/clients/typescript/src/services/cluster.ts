@@ -35,7 +35,7 @@ import { Chain, type Middleware } from "./middleware.js";
 import { NearCache, type NearCacheLimits } from "./near-cache.js";
 import { QueueAdds } from "./queue-adds.js";
 import { decodeInfo } from "./queue-codec.js";
-import type { QueueDetails, QueueInfo } from "./queue-types.js";
+import type { QueueDetails } from "./queue-types.js";
 import { Queue, type TypedQueue } from "./queues.js";
 import { Acquisition } from "./session-hold.js";
 import { Values } from "./values.js";
@@ -350,7 +350,7 @@ export class Cluster implements AsyncDisposable {
   async queues(options: CallOptions = {}): Promise<QueueDetails[]> {
     rejectUnknown("queues", options, CALL);
     const request = { path: "queues", returns: ["items"] };
-    const { items } = await this.#transport.read<{ items: QueueInfo[] }>(request, options);
+    const { items } = await this.#transport.read<{ items: object[] }>(request, options);
     return items.map(decodeInfo);
   }
 

@@ -66,8 +66,6 @@ export interface JobOrder {
   retries?: number;
   /** The backoff before the first retry; it doubles each time. Defaults to 30 seconds. */
   retryBackoffMs?: number;
-  /** @deprecated Use `retryBackoffMs`. */
-  retryPauseMs?: number;
   /**
    * How long the cluster keeps the job once it has no more runs scheduled. Defaults to seven days.
    */

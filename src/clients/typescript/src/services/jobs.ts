@@ -1,7 +1,7 @@
 // Jobs, their history, and the runners that do them.
-import { Aliases } from "../common/aliases.js";
 import { inCurrentContext } from "../common/context.js";
 import { CoterieError, ignore, unavailable, unless } from "../common/errors.js";
+import { HttpNames } from "../common/http-names.js";
 import { checkName } from "../common/names.js";
 import { CALL, READ, rejectUnknown, warnUnknown, WORKER } from "../common/options.js";
 import type { CallOptions, Content, ReadOptions } from "../common/types.js";
@@ -17,7 +17,7 @@ import { runnerConnector } from "./local-runs.js";
 import { timetableOf, type Schedule } from "./timetable.js";
 import { reporterOf, Worker, type WorkContext, type WorkerOptions } from "./worker.js";
 
-const ALIASES = new Aliases({ retryBackoffMs: "retryPauseMs" });
+const ORDER = new HttpNames("a job", { retryBackoffMs: "retryPauseMs" });
 
 /** Throws `bad_argument` for what JSON would silently drop. The node checks the rest. */
 function checkParams(params: unknown): void {
@@ -70,7 +70,7 @@ export class Jobs {
     warnUnknown("jobs.put", options, [...CALL, "replace"]);
     checkParams(order.params);
     const headers: Request["headers"] = options.replace === false ? { "If-None-Match": "*" } : {};
-    const request = { path: "jobs", name: id, headers, body: toJson(ALIASES.toOlder(order)) };
+    const request = { path: "jobs", name: id, headers, body: toJson(ORDER.encode(order)) };
     const onAnswer = ({ json }: Answer): void => {
       warnAboutCron(`job '${id}'`, order.cron, (json as JobAdded).warning);
     };

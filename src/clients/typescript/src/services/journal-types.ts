@@ -24,8 +24,6 @@ export interface AppendOptions extends GuardedOptions {
    * Defaults to a random key.
    */
   idempotencyKey?: string | undefined;
-  /** @deprecated Use `idempotencyKey`. */
-  key?: string | undefined;
 }
 
 export interface JournalPage<Out = unknown> {

@@ -1,7 +1,6 @@
 // A journal: entries in one order, which every reader gets.
 import { randomUUID } from "node:crypto";
 
-import { IDEMPOTENCY_KEY } from "../common/aliases.js";
 import type { Codec, Decoded } from "../common/codec.js";
 import { inCurrentContext } from "../common/context.js";
 import { CoterieError, isOutage, namingKey, Retry } from "../common/errors.js";
@@ -71,10 +70,10 @@ export class Journal<In = string | NewJournalEntry, Out = unknown> extends Named
 
   /** Appends the entries atomically and resolves to their ids once they are durable. */
   async appendAll(all: In[], options: AppendOptions = {}): Promise<number[]> {
-    warnUnknown("journal.append", options, [...GUARDED, "type", "idempotencyKey", "key"]);
+    warnUnknown("journal.append", options, [...GUARDED, "type", "idempotencyKey"]);
     if (all.length === 0) return [];
     const entries = all.map((one) => encodeEntry(this.#codec, one, options.type));
-    const key = IDEMPOTENCY_KEY.toOlder(options).key ?? randomUUID();
+    const key = options.idempotencyKey ?? randomUUID();
     const { ids } = await namingKey(key, this.sessions.json<{ ids: number[] }>({
       method: "POST",
       path: "journal-batches",

@@ -182,7 +182,7 @@ export class LoadingCache<K, V> implements AsyncDisposable {
   /** Evicts the entries that have this cache tag, cluster-wide. */
   async invalidateTag(tag: string, options: EvictOptions = {}): Promise<void> {
     checkName("a cache tag", tag);
-    return this.#invalidate({ mark: tag }, options);
+    return this.#invalidate({ tag }, options);
   }
 
   /** Evicts all entries, cluster-wide. */
@@ -241,15 +241,15 @@ export class LoadingCache<K, V> implements AsyncDisposable {
     return { ...options, wait: options.wait ?? this.#options.synchronous };
   }
 
-  async #invalidate(what: { key?: string; mark?: string }, options: EvictOptions): Promise<void> {
+  async #invalidate({ key, tag }: Invalidation, options: EvictOptions): Promise<void> {
     const limits = this.#limitsOf("an invalidation", options);
-    this.#evict(what);
+    this.#evict({ key, tag });
     if (this.#isLocal) return;
-    const [name, query] = [this.name, { ...what, schema: this.#copies?.schema }];
+    const [name, query] = [this.name, { key, mark: tag, schema: this.#copies?.schema }];
     await broadcast(this.#transport, { method: "DELETE", name, query }, limits);
   }
 
-  #evict({ key, mark, copy }: Invalidation = {}): void {
+  #evict({ key, tag, copy }: Invalidation = {}): void {
     if (key !== undefined) {
       this.#loads.delete(key);
       this.#store.delete(key);
@@ -263,8 +263,8 @@ export class LoadingCache<K, V> implements AsyncDisposable {
     }
     // The tags of a value are unknown until its load has finished, and those of a copy always are.
     this.#loads.clear();
-    if (mark === undefined || this.#copies) this.#store.clear();
-    else this.#store.deleteTagged(mark);
+    if (tag === undefined || this.#copies) this.#store.clear();
+    else this.#store.deleteTagged(tag);
   }
 }
 

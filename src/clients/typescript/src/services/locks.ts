@@ -115,11 +115,6 @@ export class Election extends NamedService {
     }
   }
 
-  /** @deprecated Use `campaign`. */
-  lead(options: WaitOptions = {}): Promise<Hold> {
-    return this.campaign(options);
-  }
-
   /** Returns the current leader. Its `node` is null if there is no leader. */
   leader(options: ReadOptions = {}): Promise<Leader> {
     warnUnknown("election.leader", options, READ);

@@ -1,10 +1,9 @@
 // The client's middleware, which surrounds each add of a queue entry and each queue handler.
 import { types } from "node:util";
 
-import { IDEMPOTENCY_KEY, isGiven } from "../common/aliases.js";
 import { CoterieError, ignore } from "../common/errors.js";
 import type { Data } from "../common/types.js";
-import { decodeEntry } from "./queue-codec.js";
+import { withBytes } from "./queue-codec.js";
 import type { NewQueueEntry, QueueHandler, ReceivedEntry } from "./queue-types.js";
 
 type NewEntry = NewQueueEntry<Data>;
@@ -14,8 +13,7 @@ export interface Middleware {
   /**
    * Runs in the caller's context for each entry of `add`, `addAll` and `transact`. It must call
    * `next` exactly once or throw, and may change or replace the entry first. `next` resolves to the
-   * entry's id, or throws the call's error. The entry's key can be read and replaced under either
-   * of its names, whichever the caller has used.
+   * entry's id, or throws the call's error.
    *
    * The entries of a batch are sent once all of them have reached `next`, so do not make one wait
    * for another. If the hook throws before that, nothing is added.
@@ -38,12 +36,6 @@ function isMiddleware(value: unknown): boolean {
 
 function misuse(): CoterieError {
   return new CoterieError("bad_argument", "a middleware's add must call next exactly once");
-}
-
-/** Returns a copy in which the key has only its older name. A hook's `idempotencyKey` wins. */
-function withOneKey(entry: NewEntry): NewEntry {
-  const { idempotencyKey: key, ...rest } = entry;
-  return key !== undefined && isGiven(entry, "idempotencyKey") ? { ...rest, key } : rest;
 }
 
 /** @internal Copies an argument that is encoded after the hooks, since the caller may reuse it. */
@@ -85,8 +77,7 @@ export class Chain {
   ): Promise<R> {
     const ends: Promise<unknown>[] = [];
     const arrivals = all.map(([queue, entry], i) => new Promise<NewEntry>((arrive, fail) => {
-      const copy = copyOf(IDEMPOTENCY_KEY.toOlder(entry));
-      const end = this.#through(0, queue, copy, async (changed) => {
+      const end = this.#through(0, queue, copyOf(entry), async (changed) => {
         arrive(changed);
         // A synchronous chain gets here before `sent` is assigned.
         await Promise.resolve();
@@ -108,7 +99,7 @@ export class Chain {
       try {
         return await hook.handle?.(entry, (changed = entry) => {
           // A copy of the entry lacks `bytes`, which is not enumerable.
-          const whole = Object.hasOwn(changed, "bytes") ? changed : decodeEntry(changed);
+          const whole = Object.hasOwn(changed, "bytes") ? changed : withBytes(changed);
           const call = (async () => await inner(whole, context))();
           const forget = (): boolean => running.delete(call);
           running.add(call);
@@ -128,9 +119,8 @@ export class Chain {
     given: NewEntry,
     last: (entry: NewEntry) => Promise<number>,
   ): Promise<number> {
-    const [hook, entry] = [this.#adding[index], withOneKey(given)];
+    const [hook, entry] = [this.#adding[index], { ...given }];
     if (!hook) return last(entry);
-    IDEMPOTENCY_KEY.addStandard(entry);
     let id: Promise<number> | undefined;
     await hook.add?.(queue, entry, (changed = entry) => {
       if (id) throw misuse();

@@ -2,35 +2,43 @@
 import { isUtf8 } from "node:buffer";
 import { types } from "node:util";
 
-import { Aliases, IDEMPOTENCY_KEY } from "../common/aliases.js";
 import { decodeValue, type Codec } from "../common/codec.js";
 import { CoterieError } from "../common/errors.js";
+import { HttpNames } from "../common/http-names.js";
 import { rejectUnknown } from "../common/options.js";
 import type { Data } from "../common/types.js";
 import { contentOf, type Request } from "../common/wire.js";
 import type {
-  EntryFilter, EntryStatus, NewQueueEntry, QueueConfiguration, QueueDetails, QueueEntry, QueueInfo,
-  QueueSettings, ReceivedEntry,
+  EntryFilter, EntryState, EntryStatus, NewQueueEntry, QueueConfiguration, QueueDetails, QueueEntry,
+  ReceivedEntry,
 } from "./queue-types.js";
 
 const TRACEPARENT =
   /^(?!ff|00.{53}-)[\da-f]{2}-(?!0{32})[\da-f]{32}-(?!0{16})[\da-f]{16}-[\da-f]{2}(-[^,]*)?$/;
-const SETTINGS = new Aliases({
+const ENTRY = new HttpNames("a queue entry", { idempotencyKey: "key" });
+const SETTINGS = new HttpNames("a queue's configuration", {
   backoffMs: "pauseMs", maxBackoffMs: "longestPauseMs", dedupWindowMs: "keyWindowMs",
   maxEntries: "mostEntries", maxBytes: "mostBytes",
 });
+const INFO = new HttpNames("a queue", {
+  ready: "due", blocked: "behind", delayed: "later", active: "taken", dead: "aside",
+  settings: "options",
+});
 
-export type EncodedEntry =
-  Omit<NewQueueEntry, "notBefore"> & { binary?: true; notBefore?: string };
-export type EncodedStatus =
-  Omit<EntryStatus, "bytes" | "result"> & { result?: string; resultHex?: string };
+export interface EncodedEntry extends Omit<NewQueueEntry, "idempotencyKey" | "notBefore"> {
+  key?: string | undefined;
+  binary?: true;
+  notBefore?: string | undefined;
+}
+/** An entry as a node sends it. */
+export type NodeEntry = Omit<QueueEntry, "idempotencyKey">;
+export type EncodedStatus = NodeEntry & { state: EntryState; result?: string; resultHex?: string };
 
 /** Converts a bare message to an entry, and removes an empty key. */
 export function entryOf(entry: Data | NewQueueEntry<Data>): NewQueueEntry<Data> {
   if (typeof entry === "string" || types.isUint8Array(entry)) return { message: entry };
   // An empty key would replace the key of the request, so a retry would add the entry again.
-  if (entry.idempotencyKey === "") return { ...entry, idempotencyKey: undefined };
-  return entry.key === "" ? { ...entry, key: undefined } : entry;
+  return entry.idempotencyKey === "" ? { ...entry, idempotencyKey: undefined } : entry;
 }
 
 /**
@@ -56,10 +64,10 @@ function encodeNotBefore({ notBefore, delayMs }: Timing): string | undefined {
   throw new CoterieError("bad_argument", "an entry cannot have both notBefore and delayMs");
 }
 
-export function encodeEntry(entry: NewQueueEntry<Data>): EncodedEntry {
-  const { message, ...given } = IDEMPOTENCY_KEY.toOlder(entry);
-  const traceparent = validTraceparent(given.traceparent);
-  const fields = { ...given, traceparent, notBefore: encodeNotBefore(given) };
+export function encodeEntry({ message, ...given }: NewQueueEntry<Data>): EncodedEntry {
+  const fields = ENTRY.encode(given) as Omit<EncodedEntry, "message">;
+  fields.traceparent = validTraceparent(given.traceparent);
+  fields.notBefore = encodeNotBefore(given);
   // A delay that was computed from a target time is negative once that time has passed.
   if (fields.delayMs !== undefined && fields.delayMs < 0) fields.delayMs = 0;
   if (!types.isUint8Array(message)) return { message, ...fields };
@@ -69,13 +77,17 @@ export function encodeEntry(entry: NewQueueEntry<Data>): EncodedEntry {
 }
 
 /** Adds `bytes`. It is not enumerable, so that a logged or serialized entry has one message. */
-export function decodeEntry<E extends QueueEntry>(entry: E): E & ReceivedEntry {
+export function withBytes(entry: QueueEntry): ReceivedEntry {
   const { message, binary } = entry;
   let bytes: Uint8Array | undefined;
-  return Object.defineProperty(IDEMPOTENCY_KEY.addStandard(entry), "bytes", {
+  return Object.defineProperty(entry, "bytes", {
     get: () => (bytes ??= Buffer.from(message, binary ? "hex" : "utf8")),
     set: (value: Uint8Array) => (bytes = value),
-  }) as E & ReceivedEntry;
+  }) as ReceivedEntry;
+}
+
+export function decodeEntry(entry: NodeEntry): ReceivedEntry {
+  return withBytes(ENTRY.decode(entry) as QueueEntry);
 }
 
 /** Returns an entry's decoded message. Throws `bad_answer` if the codec refuses it. */
@@ -86,7 +98,8 @@ export function valueOf(codec: Codec<unknown>, entry: ReceivedEntry): unknown {
 
 export function decodeStatus({ result, resultHex, ...status }: EncodedStatus): EntryStatus {
   const isCompleted = status.state === "completed";
-  return decodeEntry({ ...status, result: isCompleted ? contentOf(result, resultHex) : null });
+  const withResult = { ...status, result: isCompleted ? contentOf(result, resultHex) : null };
+  return decodeEntry(withResult) as EntryStatus;
 }
 
 /** Throws `bad_argument` for a malformed filter, which would otherwise select every entry. */
@@ -108,18 +121,15 @@ export function encodeFilter(filter: EntryFilter, defaultState: "all" | "dead"):
   return { state: states.join(), failed, group, type, search };
 }
 
-export function encodeSettings(given: Partial<QueueSettings>): Partial<QueueSettings> {
-  return SETTINGS.toOlder(given);
+export function encodeSettings(settings: Partial<QueueConfiguration>): object {
+  return SETTINGS.encode(settings);
 }
 
-export function decodeSettings(settings: object): QueueSettings & QueueConfiguration {
-  return SETTINGS.addStandard({ ...settings }) as QueueSettings & QueueConfiguration;
+export function decodeSettings(settings: object): QueueConfiguration {
+  return SETTINGS.decode(settings) as QueueConfiguration;
 }
 
-/** Adds the counts and the settings under their standard names. */
-export function decodeInfo(info: QueueInfo): QueueDetails {
-  const { due: ready, behind: blocked, later: delayed, taken: active, aside: dead } = info;
-  const options = decodeSettings(info.options);
-  const settings = SETTINGS.toStandard(options) as QueueConfiguration;
-  return { ready, blocked, delayed, active, dead, ...info, options, settings };
+export function decodeInfo(record: object): QueueDetails {
+  const info = INFO.decode(record) as QueueDetails;
+  return { ...info, settings: decodeSettings(info.settings) };
 }

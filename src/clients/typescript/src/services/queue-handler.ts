@@ -6,9 +6,9 @@ import { CoterieError, messageOf, Reject } from "../common/errors.js";
 import type { Data } from "../common/types.js";
 import type { Report, WorkSource } from "../common/work-loop.js";
 import type { Transport } from "../transport/transport.js";
-import { decodeEntry, valueOf } from "./queue-codec.js";
+import { decodeEntry, valueOf, type NodeEntry } from "./queue-codec.js";
 import { Progress } from "./queue-progress.js";
-import type { QueueEntry, QueueHandler } from "./queue-types.js";
+import type { QueueHandler } from "./queue-types.js";
 import type { Trade } from "./shift.js";
 
 /** One byte above the limit, so that the cluster still discards a larger result and records why. */
@@ -30,7 +30,7 @@ function copyResult(value: unknown, report: Report): Data | undefined {
   return undefined;
 }
 
-export function sourceOf({ entry: { queue, id, attempt } }: { entry: QueueEntry }): WorkSource {
+export function sourceOf({ entry: { queue, id, attempt } }: { entry: NodeEntry }): WorkSource {
   return { queue, id, attempt };
 }
 
@@ -51,7 +51,7 @@ export function adaptHandler(
   transport: Transport,
   handler: QueueHandler,
   report: Report,
-): Trade<{ entry: QueueEntry }>["perform"] {
+): Trade<{ entry: NodeEntry }>["perform"] {
   // A lasting fault would otherwise be reported for every progress text.
   let lastMessage: string | undefined;
   const reportOnce: Report = (error, source) => {

@@ -4,7 +4,7 @@ import { now, pause } from "../common/waiting.js";
 import type { Request } from "../common/wire.js";
 import type { Report } from "../common/work-loop.js";
 import type { Transport, Turn } from "../transport/transport.js";
-import type { QueueEntry } from "./queue-types.js";
+import type { QueueDelivery } from "./queue-types.js";
 
 const INTERVAL_MS = 250;
 /** This only bounds the request. The node truncates the text further. */
@@ -20,7 +20,7 @@ export class Progress {
   #isSending = false;
   #nextAt = 0;
 
-  constructor(transport: Transport, { queue, id, fence }: QueueEntry, report: Report) {
+  constructor(transport: Transport, { queue, id, fence }: QueueDelivery, report: Report) {
     const query = { id, fence: fence ?? undefined };
     this.#transport = transport;
     this.#request = { method: "PUT", path: "progress", name: queue, query };

@@ -11,8 +11,6 @@ export interface NewQueueEntry<Message extends Data = string> {
    * adds nothing and returns the original id. An empty key is the same as no key.
    */
   idempotencyKey?: string;
-  /** @deprecated Use `idempotencyKey`. */
-  key?: string;
   /** The name of the entry's group. Entries in the same group are processed one at a time. */
   group?: string;
   /** The priority, from 0 to 9. Higher priorities are delivered first. Defaults to 4. */
@@ -54,8 +52,6 @@ export interface AddAllOptions extends CallOptions {
    * by a slash and its index. If it is empty or omitted, the client generates a key.
    */
   idempotencyKey?: string | undefined;
-  /** @deprecated Use `idempotencyKey`. */
-  key?: string | undefined;
   /** The W3C trace context for each entry that has none of its own. */
   traceparent?: string | undefined;
 }
@@ -66,10 +62,7 @@ export interface QueueEntry {
   created: string;
   type: string;
   message: string;
-  /** It is set on every entry that the client returns, but is not enumerable. */
-  idempotencyKey?: string | null;
-  /** @deprecated Use `idempotencyKey`. */
-  key: string | null;
+  idempotencyKey: string | null;
   group: string | null;
   priority: number;
   /** The attempt number, which starts at 1 and increases after each failure. */
@@ -217,39 +210,14 @@ export interface QueueConfiguration {
   warnAgeMs: number;
 }
 
-/** A `QueueConfiguration` under its older names. */
-export interface QueueSettings
-  extends Pick<QueueConfiguration, "attempts" | "warnLength" | "warnAgeMs"> {
-  /** @deprecated Use `backoffMs`. */
-  pauseMs: number;
-  /** @deprecated Use `maxBackoffMs`. */
-  longestPauseMs: number;
-  /** @deprecated Use `dedupWindowMs`. */
-  keyWindowMs: number;
-  /** @deprecated Use `maxEntries`. */
-  mostEntries: number;
-  /** @deprecated Use `maxBytes`. */
-  mostBytes: number;
-}
-
 /** The number of a queue's entries in each state. */
 export type QueueCounts = Record<"ready" | "blocked" | "delayed" | "active" | "dead", number>;
 
-/** A queue's statistics and settings. */
+/** A queue's statistics and controls. */
 export interface QueueInfo {
   name: string;
   /** The total number of waiting entries, which are ready, blocked or delayed. */
   length: number;
-  /** @deprecated Use `ready`. */
-  due: number;
-  /** @deprecated Use `blocked`. */
-  behind: number;
-  /** @deprecated Use `delayed`. */
-  later: number;
-  /** @deprecated Use `active`. */
-  taken: number;
-  /** @deprecated Use `dead`. */
-  aside: number;
   bytes: number;
   /** The number of entries that all of the queue's workers together can process at once. */
   places: number;
@@ -267,8 +235,6 @@ export interface QueueInfo {
   /** The number of handler timeouts since the queue was created. */
   timedOut?: number;
   warning: string | null;
-  /** @deprecated Use `settings`. */
-  options: QueueSettings;
   /** The number of finished entries that are kept for the result TTL. */
   finished?: number;
   controls?: QueueControls & { paused: boolean };
@@ -279,15 +245,11 @@ export interface QueueInfo {
 export interface QueueDetails extends QueueInfo, QueueCounts {
   /** The queue's settings. To change only some, pass a modified copy to `Queue.configure`. */
   settings: QueueConfiguration;
-  /** @deprecated Use `settings`. */
-  options: QueueSettings & QueueConfiguration;
 }
 
 export interface QueueWorkerOptions extends WorkerOptions {
   /** The maximum number of entries that the worker processes at once. Defaults to 1. */
   concurrency?: number | undefined;
-  /** @deprecated Use `concurrency`. */
-  atATime?: number | undefined;
 }
 
 export interface QueueContext extends WorkContext {

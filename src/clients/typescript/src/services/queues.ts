@@ -1,7 +1,6 @@
 // A queue: each entry is done by one worker at a time, until it is done.
 import { randomUUID } from "node:crypto";
 
-import { IDEMPOTENCY_KEY, isGiven } from "../common/aliases.js";
 import { encodeValue, type Codec, type Decoded } from "../common/codec.js";
 import { inCurrentContext } from "../common/context.js";
 import { CoterieError, indeterminate, isOutage, unless } from "../common/errors.js";
@@ -19,13 +18,13 @@ import type { Chain } from "./middleware.js";
 import { addRequest, type QueueAdds } from "./queue-adds.js";
 import {
   decodeEntry, decodeInfo, decodeSettings, decodeStatus, encodeEntry, encodeFilter, encodeSettings,
-  entryOf, validTraceparent, valueOf, type EncodedStatus,
+  entryOf, validTraceparent, valueOf, type EncodedStatus, type NodeEntry,
 } from "./queue-codec.js";
 import { adaptHandler, decoding, sourceOf } from "./queue-handler.js";
 import type {
   AddAllOptions, AddedEntry, AddOptions, EntryFilter, EntryState, EntryStatus, NewQueueEntry,
-  PurgeOptions, QueueConfiguration, QueueControls, QueueDetails, QueueEntry, QueueHandler,
-  QueueInfo, QueueSettings, QueueWorkerOptions, ReceivedEntry,
+  PurgeOptions, QueueConfiguration, QueueControls, QueueDetails, QueueHandler,
+  QueueWorkerOptions, ReceivedEntry,
 } from "./queue-types.js";
 import { sessionConnector } from "./session-worker.js";
 import type { Trade } from "./shift.js";
@@ -33,7 +32,7 @@ import { reporterOf, Worker } from "./worker.js";
 
 const ENTRY_FIELDS = [
   "type", "idempotencyKey", "group", "priority", "delayMs", "notBefore", "expiresMs",
-  "handlerTimeoutMs", "traceparent", "attempts", "key",
+  "handlerTimeoutMs", "traceparent", "attempts",
 ] as const;
 const ADD = [...CALL, ...ENTRY_FIELDS];
 const CONTROLS = [
@@ -72,8 +71,8 @@ function warnIgnored(queue: string, options: unknown, third: unknown): void {
 
 /** Returns the entry with the fields that only the options specify. */
 function mergedEntry(own: NewQueueEntry<Data>, options: AddOptions): NewQueueEntry<Data> {
-  const given = ENTRY_FIELDS.filter((field) => own[field] !== undefined || isGiven(options, field));
-  const fields = given.map((field) => [field, own[field] ?? options[field]] as const);
+  const fields = ENTRY_FIELDS.map((field) => [field, own[field] ?? options[field]] as const)
+    .filter(([, value]) => value !== undefined);
   return fields.length > 0 ? entryOf({ ...own, ...Object.fromEntries(fields) }) : own;
 }
 
@@ -138,7 +137,7 @@ export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
   async addIfAbsent(entry: In, options: AddOptions = {}): Promise<AddedEntry> {
     rejectUnknown("queue.addIfAbsent", options, ADD);
     const merged = mergedEntry(this.#entryOf(entry), options);
-    if (!IDEMPOTENCY_KEY.toOlder(merged).key) {
+    if (!merged.idempotencyKey) {
       throw new CoterieError("bad_argument", "addIfAbsent needs an idempotencyKey");
     }
     const send = ([changed = merged]: NewQueueEntry<Data>[]): Promise<AddedEntry> =>
@@ -151,9 +150,9 @@ export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
    * `limit` if the entries would exceed the queue's size limits.
    */
   async addAll(all: In[], options: AddAllOptions = {}): Promise<number[]> {
-    warnUnknown("queue.addAll", options, [...CALL, "idempotencyKey", "traceparent", "key"]);
+    warnUnknown("queue.addAll", options, [...CALL, "idempotencyKey", "traceparent"]);
     if (all.length === 0) return [];
-    const givenKey = IDEMPOTENCY_KEY.toOlder(options).key;
+    const givenKey = options.idempotencyKey;
     const key = givenKey || randomUUID();
     const traceparent = validTraceparent(options.traceparent);
     const given = all.map((entry) => this.#entryOf(entry));
@@ -180,22 +179,22 @@ export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
    * was completed by a transaction, the handler's outcome is ignored.
    */
   async work(handler: QueueHandler<Out>, options: QueueWorkerOptions = {}): Promise<Worker> {
-    warnUnknown("queue.work", options, [...WORKER, "concurrency", "atATime"]);
-    const atATime = numberOf(options.concurrency ?? options.atATime);
-    checkInteger("concurrency", atATime, 1);
+    warnUnknown("queue.work", options, [...WORKER, "concurrency"]);
+    const concurrency = numberOf(options.concurrency);
+    checkInteger("concurrency", concurrency, 1);
     const { name } = this;
     const given = handler as QueueHandler;
     // Middleware sees the encoded message in both directions, so it may transform it.
     const inner = this.#codec ? decoding(this.#codec, given) : given;
     const handle = inCurrentContext(this.#chain.around(inner));
-    const trade: Trade<{ entry: QueueEntry }> = {
-      request: { path: "work/queues", name, query: { atATime } },
+    const trade: Trade<{ entry: NodeEntry }> = {
+      request: { path: "work/queues", name, query: { atATime: concurrency } },
       isReplicated: true,
       perform: adaptHandler(this.#transport, handle, reporterOf(options)),
       sourceOf,
     };
     const connect = sessionConnector(this.#sessions, { kind: "queues", name, trade });
-    return Worker.start(this.#transport, options, connect, atATime ?? 1);
+    return Worker.start(this.#transport, options, connect, concurrency ?? 1);
   }
 
   /**
@@ -205,7 +204,7 @@ export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
   info(options: CallOptions = {}): Promise<QueueDetails> {
     warnUnknown("queue.info", options, CALL);
     const request = { method: "GET", path: "queues", name: this.name, returns: ["due"] } as const;
-    return this.#transport.json<QueueInfo>(request, options).then(decodeInfo);
+    return this.#transport.json<object>(request, options).then(decodeInfo);
   }
 
   /**
@@ -214,9 +213,9 @@ export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
    * for those. If `lazyConnect` defers the call, the result has only the settings that you passed.
    */
   async configure(
-    settings: Partial<QueueConfiguration & QueueSettings>,
+    settings: Partial<QueueConfiguration>,
     options: CallOptions = {},
-  ): Promise<QueueConfiguration & QueueSettings> {
+  ): Promise<QueueConfiguration> {
     warnUnknown("queue.configure", options, CALL);
     const sent = encodeSettings(settings);
     const request = { method: "PUT", path: "queues", name: this.name, body: toJson(sent) } as const;
@@ -351,13 +350,8 @@ export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
    */
   async *deadLetters(options: CallOptions = {}): AsyncIterableIterator<ReceivedEntry & Out> {
     warnUnknown("queue.deadLetters", options, CALL);
-    const all = this.#transport.list<QueueEntry>({ path: "aside", name: this.name }, options);
+    const all = this.#transport.list<NodeEntry>({ path: "aside", name: this.name }, options);
     for await (const entry of all) yield this.#withValue(decodeEntry(entry));
-  }
-
-  /** @deprecated Use `deadLetters`. */
-  aside(options: CallOptions = {}): AsyncIterableIterator<QueueEntry> {
-    return this.deadLetters(options);
   }
 
   /**

@@ -90,7 +90,7 @@ export async function perform<W>(
     const isFailure = !(error instanceof Retry) && (!stop.aborted || error !== stop.reason);
     if (isFailure && (isEntry || source.job !== undefined)) result.failure = failureOf(error);
     if (error instanceof Reject) return { ...result, what: "reject" };
-    if (error instanceof Retry) result.pauseMs = error.pauseMs;
+    if (error instanceof Retry) result.pauseMs = error.backoffMs;
     // Another client's refusal is a failure, because this worker would get the entry again at once.
     const isDrained = isEntry && handlers.lockRefusals > lockRefusals;
     const isInterrupted = stop.aborted || (isDrained && isPassiveRefusal(error));
