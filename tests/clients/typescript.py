@@ -227,6 +227,7 @@ def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
         suite(user, "realms", world)
         suite(user, "released-api", world)
         suite(user, "cli-options", world)
+        suite(user, "options", world)
 
     with concurrent.futures.ThreadPoolExecutor(6) as pool:
         tasks = [pool.submit(lambda: say("eslint", *run(build, "npm", "run", "lint", *NPM)))]

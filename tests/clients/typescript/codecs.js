@@ -1,7 +1,7 @@
 // Queues, journals and channels with a codec. This file runs with sessions and without.
 import assert from "node:assert/strict";
 
-import { all, eventually, finish, open, take, test, warningsOf, world } from "./harness.js";
+import { all, eventually, finish, open, take, test, world } from "./harness.js";
 
 const { data } = world.one.s;
 const reported = [];
@@ -122,16 +122,13 @@ await test("a channel reports an invalid message or request, and continues", asy
   assert.match(failed.text, UNDECODABLE.message);
 });
 
-await test("a second argument that is no codec is ignored with one warning", async () => {
-  assert.deepEqual(await warningsOf(() => ["a", "b"].map(cluster.journal, cluster)), []);
-  const warnings = await warningsOf(async () => {
-    for (const queue of ["plain.a", "plain.b"].map((name) => cluster.queue(name, {}))) {
-      const entry = await queue.entry(await queue.add("m"));
-      assert.deepEqual([entry.message, "value" in entry], ["m", false]);
+await test("a second argument that is no codec is refused, unless it is an index", () => {
+  assert.deepEqual(["a", "b"].map(cluster.journal, cluster).map(({ name }) => name), ["a", "b"]);
+  for (const kind of ["queue", "journal", "channel"]) {
+    for (const wrong of [{ connection: {} }, "JSON", JSON]) {
+      assert.throws(() => cluster[kind]("plain", wrong), { code: "bad_argument" });
     }
-  });
-  assert.deepEqual(warnings.map(([line]) => line.split(":")[0]),
-    ["queue has ignored its second argument"]);
+  }
 });
 
 await cluster.close();

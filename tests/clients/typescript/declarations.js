@@ -60,6 +60,7 @@ export function exportsOf(packageDirectory) {
         name: textOf(node.name),
         type: typeOf(node),
         isOptional: Boolean(symbol.flags & ts.SymbolFlags.Optional),
+        parameters: node.parameters?.map((one) => textOf(one.name)) ?? [],
         options: () => optionsOf(checker, node),
       })));
   return files.flatMap(([id, file]) => {

@@ -79,17 +79,12 @@ await timingTest("an entry that has timed out keeps its handler's failure", asyn
   assert.deepEqual([outcome, failure.message], ["timed_out", "the query was interrupted"]);
 });
 
-await test("add warns each time that it ignores data", async () => {
+await test("add refuses the data that it would lose", async () => {
   const queue = cluster.queue("failures.habit");
-  const warnings = await warningsOf(async () => {
-    for (const rest of [[{ to: "ann" }], [{ to: "ann" }], ["ann"], [7], [{}, { delay: 1 }], [{}]]) {
-      await queue.add("welcome", ...rest);
-    }
-  });
-  assert.deepEqual(warnings.map(([line]) => /has ignored (.*?): to pass data/.exec(line)[1]), [
-    ...Array(2).fill('the unknown options ["to"]'), ...Array(2).fill("its second argument"),
-    "its third argument",
-  ]);
+  for (const rest of [[{ to: "ann" }], ["ann"], [7], [{}, { delay: 1 }]]) {
+    await assert.rejects(queue.add("welcome", ...rest), { code: "bad_argument" });
+  }
+  await assert.rejects(queue.info(), { code: "not_found" });
 });
 
 await test("a computed delay may be fractional or negative, but not invalid", async () => {

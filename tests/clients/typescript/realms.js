@@ -60,7 +60,7 @@ await test("a worker obeys the errors of another copy", async (use) => {
 await test("instanceof matches the same class of any copy, and nothing else", () => {
   const names = ["CoterieError", "Postpone", "Reject", "Retry"];
   const matches = (value) => names.filter((name) => value instanceof own[name]);
-  for (const name of names) assert.deepEqual(matches(new other[name](1, "")), [name]);
+  for (const name of names) assert.deepEqual(matches(new other[name](1)), [name]);
   const lookalike = Object.assign(new Error(), { name: "Reject" });
   for (const value of [null, undefined, "Reject", Object.create(null), lookalike]) {
     assert.deepEqual(matches(value), []);

@@ -367,14 +367,7 @@ await test("administration", async () => {
   assert.equal((await aborted(held.lost)).code, "lock_lost");
 });
 
-await test("an unknown option is a warning in released calls, and otherwise an error", async () => {
-  const [warnings, { emitWarning }] = [[], process];
-  process.emitWarning = (message) => warnings.push(message.split(":")[0]);
-  const puts = [1, 2].map(() => values.put("option", "", { ttl: 5 }));
-  process.emitWarning = emitWarning;
-  await Promise.all(puts);
-  assert.deepEqual(warnings, ["values.put has no option 'ttl'"]);
-  await assert.rejects(cluster.loadingCache("c", String, { max: 1 }), /no option 'max'/);
+await test("connect refuses an invalid option", async () => {
   for (const options of [{ sessionTtlMs: 15 }, { application: "a/b" }, { instance: "" }]) {
     await assert.rejects(open(data, options), { code: "bad_argument" });
   }

@@ -226,7 +226,7 @@ test("invalid options are rejected", () => {
     { prefix: "" }, { prefix: "p".repeat(129) }, { addresses: local.addresses },
     { cluster: Promise.resolve(cluster) }, { cluster: local.addresses[0] },
     { cluster: local.addresses }, { nearCache: 5 }, { nearCache: { maxAgeMs: 0 } },
-    { nearCache: { max: 1 } },
+    { nearCache: { max: 1 } }, { cluster: { address: local.addresses[0] } },
   ]) assert.throws(() => new KeyvCoterie(options), { code: "bad_argument" });
 });
 

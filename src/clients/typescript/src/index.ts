@@ -2,7 +2,8 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 export { connect } from "./services/cluster.js";
 export { start } from "./managed/start.js";
-export { CoterieError, Postpone, Reject, Retry } from "./common/errors.js";
+export { CoterieError } from "./common/errors.js";
+export { Postpone, Reject, Retry } from "./common/outcomes.js";
 export { atomicRead, atomicWrite } from "./common/files.js";
 export { failureNotice } from "./services/failure-notice.js";
 

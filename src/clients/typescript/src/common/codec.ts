@@ -3,7 +3,6 @@ import { types } from "node:util";
 
 import { CoterieError, messageOf } from "./errors.js";
 import type { Content, Data } from "./types.js";
-import { warnOnce } from "./warnings.js";
 
 /** Converts values to and from their stored form. `decode` throws if the content is invalid. */
 export interface Codec<T> {
@@ -28,19 +27,15 @@ export function jsonCodec<T>(): Codec<T> {
   };
 }
 
-/**
- * @internal Returns the codec of a queue, journal or channel. Any other argument only causes a
- * warning, because released versions ignore it.
- */
+/** @internal Returns a handle's codec. Throws `bad_argument` for any other argument. */
 export function codecOf(call: string, given: unknown): Codec<unknown> | undefined {
   // `names.map(cluster.queue, cluster)` passes an index.
   if (given === undefined || typeof given === "number") return undefined;
   if (given === "json") return jsonCodec();
   const { encode, decode } = Object(given) as Record<string, unknown>;
   if (typeof encode === "function" && typeof decode === "function") return given as Codec<unknown>;
-  warnOnce(`${call} has ignored its second argument: expected "json", or a codec with the ` +
-    "methods encode and decode", "CoterieOption");
-  return undefined;
+  throw new CoterieError("bad_argument",
+    `the second argument of ${call} must be "json", or a codec with the methods encode and decode`);
 }
 
 /** @internal Throws the codec's error, or `bad_argument` if its result cannot be sent. */

@@ -1,4 +1,4 @@
-// What the client throws, and what handlers throw to say how their work has ended.
+// The errors that the client throws, and the functions that classify them.
 import { inspect, types } from "node:util";
 
 import { brand } from "./brand.js";
@@ -74,46 +74,6 @@ export class CoterieError extends Error {
 export class Unsupported extends CoterieError {
   constructor(message: string, cause?: CoterieError) {
     super("unavailable", message, { status: cause?.status, remedy: cause?.remedy, cause });
-  }
-}
-
-/**
- * Throw this from a handler to have its queue entry or journal batch redelivered. `backoffMs`
- * overrides the default backoff. A queue entry with no attempts left is dead-lettered.
- */
-export class Retry extends Error {
-  static { brand(this, "Retry"); }
-  override readonly name = "Retry";
-  readonly backoffMs: number | undefined;
-
-  constructor(message: string, { backoffMs }: { backoffMs?: number } = {}) {
-    super(message);
-    this.backoffMs = backoffMs && Math.ceil(backoffMs);
-  }
-}
-
-/** Throw this from a queue handler to dead-letter the entry without further attempts. */
-export class Reject extends Error {
-  static { brand(this, "Reject"); }
-  override readonly name = "Reject";
-}
-
-/**
- * Throw this from a queue handler to delay the entry without using an attempt. The entry keeps its
- * place in its group. In other handlers, it acts like `Retry`.
- */
-export class Postpone extends Error {
-  static { brand(this, "Postpone"); }
-  override readonly name = "Postpone";
-  readonly delayMs: number;
-
-  /** A negative delay counts as 0. `reason` becomes the entry's `error`. */
-  constructor(delayMs: number, reason = "") {
-    super(reason);
-    if (!Number.isFinite(delayMs)) {
-      throw new CoterieError("bad_argument", `delayMs must be a finite number, but is ${delayMs}`);
-    }
-    this.delayMs = Math.max(Math.ceil(delayMs), 0);
   }
 }
 

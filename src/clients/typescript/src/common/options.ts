@@ -1,6 +1,5 @@
 // Detects unknown and invalid options, which plain JavaScript would silently ignore.
 import { CoterieError } from "./errors.js";
-import { warnOnce } from "./warnings.js";
 
 export const CALL = ["signal", "timeoutMs"];
 export const FEED = ["signal"];
@@ -9,21 +8,17 @@ export const GUARDED = [...CALL, "guard"];
 export const WAIT = [...CALL, "waitMs", "label"];
 export const WORKER = [...CALL, "graceMs", "onError"];
 
-function describeUnknown(call: string, options: object, known: string[]): string[] {
-  return Object.keys(options).filter((key) => !known.includes(key))
-    .map((key) => `${call} has no option '${key}': expected one of ${known.join(", ")}`);
-}
-
-/** Warns once about each unknown option. Calls that version 0.3.0 has must not fail for one. */
-export function warnUnknown(call: string, options: object, known: string[]): void {
-  if (Object.keys(options).every((key) => known.includes(key))) return;
-  for (const message of describeUnknown(call, options, known)) warnOnce(message, "CoterieOption");
-}
-
-/** Throws `bad_argument` if there is an unknown option. */
-export function rejectUnknown(call: string, options: object, known: string[]): void {
-  const [message] = describeUnknown(call, options, known);
-  if (message) throw new CoterieError("bad_argument", message);
+/** Throws `bad_argument` unless `options` is an object that has only known options. */
+export function rejectUnknown(call: string, options: unknown, known: string[]): void {
+  if (typeof options !== "object" || options === null) {
+    const type = options === null ? "null" : `a ${typeof options}`;
+    throw new CoterieError("bad_argument",
+      `the options of ${call} are ${type}: pass an object with any of ${known.join(", ")}`);
+  }
+  const unknown = Object.keys(options).find((key) => !known.includes(key));
+  if (unknown === undefined) return;
+  throw new CoterieError("bad_argument",
+    `${call} has no option '${unknown}': expected one of ${known.join(", ")}`);
 }
 
 /** Throws `bad_argument` unless the option is omitted or is an integer in the range. */

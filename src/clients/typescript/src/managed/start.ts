@@ -124,6 +124,9 @@ class Supervisor {
  * node's settings and is the same as `connect` with that address and the options in `client`.
  */
 export async function start(options: StartOptions = {}): Promise<Cluster> {
+  if (typeof options !== "object") {
+    throw new CoterieError("bad_argument", "start takes its settings as an object, e.g. { data }");
+  }
   const { client = {}, onLog, startTimeoutMs: timeoutMs = 60_000, ...settings } = options;
   rejectUnknown("start's client", client, CONNECT);
   checkInteger("startTimeoutMs", timeoutMs, 1);

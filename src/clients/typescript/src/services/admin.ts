@@ -96,6 +96,7 @@ export class Admin {
 
   /** Activates or passivates the first node, or changes its tags. Returns its new status. */
   async updateNode(change: NodeChange, options: CallOptions = {}): Promise<Status> {
+    rejectUnknown("admin.updateNode", options, CALL);
     const drainMs = change.active === false ? (change.drainMs ?? 30_000) : 0;
     const timeoutMs = options.timeoutMs ?? this.#transport.timeoutMs + drainMs;
     const request = { ...CHANGE, path: "node", body: toJson(change) };

@@ -1,6 +1,6 @@
 // Invalidations of a cache. What it holds stays with the program.
 import { checkName } from "../common/names.js";
-import { CALL, FEED, warnUnknown } from "../common/options.js";
+import { CALL, FEED, rejectUnknown } from "../common/options.js";
 import type { CallOptions, FeedOptions } from "../common/types.js";
 import { contentOf, type Request } from "../common/wire.js";
 import { Feed, type Cut } from "../transport/feed.js";
@@ -71,8 +71,8 @@ export class Cache {
    */
   async invalidate(what: InvalidateOptions | string = {}): Promise<void> {
     if (Array.isArray(what) || (what as unknown) === null) checkName("a cache key", what);
-    const options = typeof what === "string" ? { key: what } : what;
-    warnUnknown("cache.invalidate", options, [...CALL, "key", "tag", "wait"]);
+    const options = typeof what === "object" ? what : { key: what };
+    rejectUnknown("cache.invalidate", options, [...CALL, "key", "tag", "wait"]);
     const query = { key: options.key, mark: options.tag };
     if (query.key !== undefined) checkName("a cache key", query.key);
     if (query.mark !== undefined) checkName("a cache tag", query.mark);
@@ -84,7 +84,7 @@ export class Cache {
    * clear your local cache.
    */
   follow(options: FeedOptions = {}): Feed<CacheEvent> {
-    warnUnknown("cache.follow", options, FEED);
+    rejectUnknown("cache.follow", options, FEED);
     let isNew = true;
     return Feed.open(this.#transport, options, {
       request: () => ({ path: "caches", name: this.name, followsMajority: true }),

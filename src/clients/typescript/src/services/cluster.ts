@@ -5,7 +5,7 @@ import { brand } from "../common/brand.js";
 import { codecOf, jsonCodec, type Codec } from "../common/codec.js";
 import { CoterieError, messageOf, unless } from "../common/errors.js";
 import { checkName } from "../common/names.js";
-import { CALL, checkInteger, FEED, rejectUnknown, WAIT, warnUnknown } from "../common/options.js";
+import { CALL, checkInteger, FEED, rejectUnknown, WAIT } from "../common/options.js";
 import type { CallOptions, FeedOptions, Status } from "../common/types.js";
 import { within } from "../common/waiting.js";
 import type { Credentials } from "../transport/address.js";
@@ -90,6 +90,7 @@ export const CONNECT = [
   "sessionTtlMs", "sessions", "jobConcurrency", "followNode", "lazyConnect", "onError",
   "middleware", "drainDelayMs", "localCachesOnly",
 ];
+const LOCK = [...WAIT, "shared", "permits", "delayMs"];
 
 async function credentialsOf(options: ConnectOptions, env: Environment): Promise<Credentials> {
   const token = (options.token ?? env.COTERIE_TOKEN)?.trim();
@@ -148,7 +149,7 @@ export async function connectWith(
   env: Environment,
   prepare?: (sessions: Sessions) => void,
 ): Promise<Cluster> {
-  warnUnknown("connect", options, CONNECT);
+  rejectUnknown("connect", options, CONNECT);
   const identity = identityOf(options, env);
   const chain = new Chain(options.middleware);
   const credentials = await credentialsOf(options, env);
@@ -223,7 +224,7 @@ export class Cluster implements AsyncDisposable {
    */
   async lock(name: string, options: LockOptions = {}): Promise<Hold> {
     checkName("a lock's name", name);
-    warnUnknown("lock", options, [...WAIT, "shared", "permits", "delayMs"]);
+    rejectUnknown("lock", options, LOCK);
     const { shared, permits, label, delayMs } = options;
     const query = { shared, permits, label, delayMs };
     return new Acquisition(this.#sessions, name, options).run((remaining) =>
@@ -234,7 +235,8 @@ export class Cluster implements AsyncDisposable {
    * Acquires a lock if it is available within `waitMs` (default: 0). Resolves to its `Hold`, or to
    * `undefined` if someone else holds it.
    */
-  tryLock(name: string, options: LockOptions = {}): Promise<Hold | undefined> {
+  async tryLock(name: string, options: LockOptions = {}): Promise<Hold | undefined> {
+    rejectUnknown("tryLock", options, LOCK);
     return unless("held", this.lock(name, { ...options, waitMs: options.waitMs ?? 0 }));
   }
 
@@ -379,14 +381,14 @@ export class Cluster implements AsyncDisposable {
   }
 
   /** Returns the status of the node that the client is currently using. */
-  status(options: CallOptions = {}): Promise<Status> {
-    warnUnknown("status", options, CALL);
+  async status(options: CallOptions = {}): Promise<Status> {
+    rejectUnknown("status", options, CALL);
     return this.#transport.status(options);
   }
 
   /** Returns the cluster's members, as seen by the node that handles the call. */
   async members(options: CallOptions = {}): Promise<Member[]> {
-    warnUnknown("members", options, CALL);
+    rejectUnknown("members", options, CALL);
     const request = { method: "GET", path: "members", returns: ["items"] } as const;
     return (await this.#transport.json<{ items: Member[] }>(request, options)).items;
   }
@@ -412,7 +414,9 @@ export class Cluster implements AsyncDisposable {
    * aborts the `lost` signal of each remaining lock, which it releases a second later. Finally, the
    * session ends, which deletes its ephemeral keys, and a client from `start` leaves its node.
    */
-  close(options?: { drainMs?: number | undefined }): Promise<void> {
+  async close(options?: { drainMs?: number | undefined }): Promise<void> {
+    // As a listener of a signal, this receives the signal's name.
+    if (typeof options !== "string") rejectUnknown("close", options ?? {}, ["drainMs"]);
     checkInteger("drainMs", options?.drainMs, 0);
     return this.#sessions.lifecycle.close(options?.drainMs);
   }

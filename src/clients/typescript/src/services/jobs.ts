@@ -3,7 +3,7 @@ import { inCurrentContext } from "../common/context.js";
 import { CoterieError, ignore, unavailable, unless } from "../common/errors.js";
 import { HttpNames } from "../common/http-names.js";
 import { checkName } from "../common/names.js";
-import { CALL, READ, rejectUnknown, warnUnknown, WORKER } from "../common/options.js";
+import { CALL, READ, rejectUnknown, WORKER } from "../common/options.js";
 import type { CallOptions, Content, ReadOptions } from "../common/types.js";
 import { warnOnce } from "../common/warnings.js";
 import { contentOf, toJson, type Request } from "../common/wire.js";
@@ -67,7 +67,7 @@ export class Jobs {
     options: CallOptions & { replace?: boolean } = {},
   ): Promise<JobAdded> {
     checkName("a job's id", id);
-    warnUnknown("jobs.put", options, [...CALL, "replace"]);
+    rejectUnknown("jobs.put", options, [...CALL, "replace"]);
     checkParams(order.params);
     const headers: Request["headers"] = options.replace === false ? { "If-None-Match": "*" } : {};
     const request = { path: "jobs", name: id, headers, body: toJson(ORDER.encode(order)) };
@@ -82,14 +82,14 @@ export class Jobs {
   /** Returns the job with its parameters, or `undefined` if it does not exist. */
   async get(id: string, options: ReadOptions = {}): Promise<Job | undefined> {
     checkName("a job's id", id);
-    warnUnknown("jobs.get", options, READ);
+    rejectUnknown("jobs.get", options, READ);
     const request = { path: "jobs", name: id, returns: ["runner"] };
     return unless("not_found", this.#transport.read<Job>(request, options));
   }
 
   /** Iterates over all jobs, or only those with the given `runner` name. */
   list(options: ReadOptions & { runner?: string } = {}): AsyncIterableIterator<Job> {
-    warnUnknown("jobs.list", options, [...READ, "runner"]);
+    rejectUnknown("jobs.list", options, [...READ, "runner"]);
     return this.#transport.list({ path: "jobs", query: { runner: options.runner } }, options);
   }
 
@@ -97,15 +97,15 @@ export class Jobs {
    * Pauses the job, so that its scheduled runs are skipped until you call `resume`. Throws a
    * `CoterieError` with the code `not_found` for an unknown job.
    */
-  pause(id: string, options: CallOptions = {}): Promise<void> {
-    warnUnknown("jobs.pause", options, CALL);
+  async pause(id: string, options: CallOptions = {}): Promise<void> {
+    rejectUnknown("jobs.pause", options, CALL);
     const body = toJson({ paused: true });
     return this.#order({ method: "PATCH", path: "jobs", name: id, body }, options);
   }
 
   /** Resumes a paused job. Throws a `CoterieError` with the code `not_found` for an unknown job. */
-  resume(id: string, options: CallOptions = {}): Promise<void> {
-    warnUnknown("jobs.resume", options, CALL);
+  async resume(id: string, options: CallOptions = {}): Promise<void> {
+    rejectUnknown("jobs.resume", options, CALL);
     const body = toJson({ paused: false });
     return this.#order({ method: "PATCH", path: "jobs", name: id, body }, options);
   }
@@ -114,8 +114,8 @@ export class Jobs {
    * Triggers one extra run of the job, without waiting for the run to finish. Throws a
    * `CoterieError` with the code `not_found` for an unknown job.
    */
-  run(id: string, options: CallOptions = {}): Promise<void> {
-    warnUnknown("jobs.run", options, CALL);
+  async run(id: string, options: CallOptions = {}): Promise<void> {
+    rejectUnknown("jobs.run", options, CALL);
     return this.#order({ method: "POST", path: "runs", name: id }, options);
   }
 
@@ -124,8 +124,8 @@ export class Jobs {
    * two seconds is recorded as aborted, and later runs can then overlap with its handler. Throws a
    * `CoterieError` with the code `not_found` for an unknown job.
    */
-  cancel(id: string, options: CallOptions = {}): Promise<void> {
-    warnUnknown("jobs.cancel", options, CALL);
+  async cancel(id: string, options: CallOptions = {}): Promise<void> {
+    rejectUnknown("jobs.cancel", options, CALL);
     return this.#order({ method: "DELETE", path: "runs", name: id }, options);
   }
 
@@ -133,15 +133,15 @@ export class Jobs {
    * Removes the job and its run history. Throws a `CoterieError` with the code `not_found` for an
    * unknown job. A run in progress continues, and can overlap with a new job that has this id.
    */
-  remove(id: string, options: CallOptions = {}): Promise<void> {
-    warnUnknown("jobs.remove", options, CALL);
+  async remove(id: string, options: CallOptions = {}): Promise<void> {
+    rejectUnknown("jobs.remove", options, CALL);
     return this.#order({ method: "DELETE", path: "jobs", name: id }, options);
   }
 
   /** Returns up to `limit` (default: 100) of the job's runs, newest first. */
   async history(id: string, options: ReadOptions & { limit?: number } = {}): Promise<Run[]> {
     checkName("a job's id", id);
-    warnUnknown("jobs.history", options, [...READ, "limit"]);
+    rejectUnknown("jobs.history", options, [...READ, "limit"]);
     const request = { path: "runs", name: id, query: { limit: options.limit }, returns: ["items"] };
     return (await this.#transport.read<{ items: Run[] }>(request, options)).items;
   }
@@ -177,7 +177,7 @@ export class Jobs {
     options: WorkerOptions = {},
   ): Promise<Worker> {
     checkName("a runner's name", name);
-    warnUnknown("jobs.runner", options, WORKER);
+    rejectUnknown("jobs.runner", options, WORKER);
     const execute = inCurrentContext(handler);
     const connect = runnerConnector<{ run: DueRun }>(this.#sessions, name, {
       request: { path: "work/jobs", name },

@@ -3,11 +3,12 @@ import { randomUUID } from "node:crypto";
 
 import type { Codec, Decoded } from "../common/codec.js";
 import { inCurrentContext } from "../common/context.js";
-import { CoterieError, isOutage, namingKey, Retry } from "../common/errors.js";
+import { CoterieError, isOutage, namingKey } from "../common/errors.js";
 import { checkName } from "../common/names.js";
 import {
-  CALL, checkInteger, FEED, GUARDED, numberOf, rejectUnknown, warnUnknown, WORKER,
+  CALL, checkInteger, FEED, GUARDED, numberOf, rejectUnknown, WORKER,
 } from "../common/options.js";
+import { Retry } from "../common/outcomes.js";
 import type { CallOptions, FeedOptions } from "../common/types.js";
 import { now, type CallLimits } from "../common/waiting.js";
 import { guardQuery, headerOf, toJson, type Request } from "../common/wire.js";
@@ -70,7 +71,7 @@ export class Journal<In = string | NewJournalEntry, Out = unknown> extends Named
 
   /** Appends the entries atomically and resolves to their ids once they are durable. */
   async appendAll(all: In[], options: AppendOptions = {}): Promise<number[]> {
-    warnUnknown("journal.append", options, [...GUARDED, "type", "idempotencyKey"]);
+    rejectUnknown("journal.append", options, [...GUARDED, "type", "idempotencyKey"]);
     if (all.length === 0) return [];
     const entries = all.map((one) => encodeEntry(this.#codec, one, options.type));
     const key = options.idempotencyKey ?? randomUUID();
@@ -88,7 +89,7 @@ export class Journal<In = string | NewJournalEntry, Out = unknown> extends Named
 
   /** Returns a page of up to `limit` (default: 100) entries with ids greater than `after`. */
   async read(options: CallOptions & Position & { limit?: number } = {}): Promise<JournalPage<Out>> {
-    warnUnknown("journal.read", options, [...CALL, "after", "limit"]);
+    rejectUnknown("journal.read", options, [...CALL, "after", "limit"]);
     const { after, limit } = options;
     const page = await pageAfter(this.transport, this.name, { after, limit }, options);
     return { ...page, items: page.items.map(this.#decode) };
@@ -119,7 +120,7 @@ export class Journal<In = string | NewJournalEntry, Out = unknown> extends Named
    * deleted before they could be read.
    */
   follow(options: FeedOptions & Position = {}): Feed<JournalEvent<Out>> {
-    warnUnknown("journal.follow", options, [...FEED, "after"]);
+    rejectUnknown("journal.follow", options, [...FEED, "after"]);
     let { after } = options;
     const decode = this.#decode;
     return Feed.open(this.transport, options, {
@@ -146,7 +147,7 @@ export class Journal<In = string | NewJournalEntry, Out = unknown> extends Named
     options: ProcessOptions = {},
   ): Promise<Worker> {
     checkName("a consumer's name", consumer);
-    warnUnknown("journal.process", options, [...WORKER, "limit", "onGap"]);
+    rejectUnknown("journal.process", options, [...WORKER, "limit", "onGap"]);
     const limit = numberOf(options.limit);
     checkInteger("limit", limit, 1, 10_000);
     const { identity, fallback } = this.sessions;

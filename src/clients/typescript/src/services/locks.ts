@@ -1,7 +1,7 @@
 // Locks and elections: waiting for a hold, and looking at those of others.
 import { CoterieError, hasCode, ignore, isOutage, messageOf } from "../common/errors.js";
 import { checkName } from "../common/names.js";
-import { FEED, READ, WAIT, warnUnknown } from "../common/options.js";
+import { FEED, READ, rejectUnknown, WAIT } from "../common/options.js";
 import type { FeedOptions, ReadOptions } from "../common/types.js";
 import { now, pause, Scope } from "../common/waiting.js";
 import type { Request } from "../common/wire.js";
@@ -68,13 +68,13 @@ export class Locks {
   /** Returns the lock's current holders and the number of callers waiting for it. */
   async info(name: string, options: ReadOptions = {}): Promise<LockInfo> {
     checkName("a lock's name", name);
-    warnUnknown("locks.info", options, READ);
+    rejectUnknown("locks.info", options, READ);
     return this.#transport.read({ path: "locks", name, returns: ["holders"] }, options);
   }
 
   /** Iterates over the locks that are currently held in the cluster. */
   list(options: ReadOptions = {}): AsyncIterableIterator<LockInfo> {
-    warnUnknown("locks.list", options, READ);
+    rejectUnknown("locks.list", options, READ);
     return this.#transport.list({ path: "locks" }, options);
   }
 }
@@ -87,12 +87,9 @@ export class Election extends NamedService {
    * `waitMs`. Without `waitMs` and `timeoutMs`, the call outlasts any outage once the cluster has
    * accepted the candidate.
    */
-  campaign(options: WaitOptions = {}): Promise<Hold> {
-    warnUnknown("election.campaign", options, WAIT);
-    return this.#campaign(options);
-  }
-
-  async #campaign({ signal, timeoutMs, waitMs, label }: WaitOptions): Promise<Hold> {
+  async campaign(options: WaitOptions = {}): Promise<Hold> {
+    rejectUnknown("election.campaign", options, WAIT);
+    const { signal, timeoutMs, waitMs, label } = options;
     const { name, sessions, transport } = this;
     const request = { method: "POST", path: "elections", name, body: label } as const;
     const isUnlimited = Math.min(timeoutMs ?? Infinity, waitMs ?? Infinity) === Infinity;
@@ -116,8 +113,8 @@ export class Election extends NamedService {
   }
 
   /** Returns the current leader. Its `node` is null if there is no leader. */
-  leader(options: ReadOptions = {}): Promise<Leader> {
-    warnUnknown("election.leader", options, READ);
+  async leader(options: ReadOptions = {}): Promise<Leader> {
+    rejectUnknown("election.leader", options, READ);
     return this.transport.read({ path: "elections", name: this.name, returns: ["node"] }, options);
   }
 
@@ -126,7 +123,7 @@ export class Election extends NamedService {
    * replaced very quickly may not be reported.
    */
   watch(options: FeedOptions = {}): Feed<Leader> {
-    warnUnknown("election.watch", options, FEED);
+    rejectUnknown("election.watch", options, FEED);
     let told: Leader | undefined;
     return Feed.open(this.transport, options, {
       isReplicated: true,

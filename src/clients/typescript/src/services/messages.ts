@@ -2,7 +2,7 @@
 import { decodeValue, encodeValue, type Codec, type Decoded } from "../common/codec.js";
 import { inCurrentContext } from "../common/context.js";
 import { CoterieError, messageOf } from "../common/errors.js";
-import { CALL, FEED, rejectUnknown, warnUnknown, WORKER } from "../common/options.js";
+import { CALL, FEED, rejectUnknown, WORKER } from "../common/options.js";
 import type { CallOptions, Content, Data, FeedOptions } from "../common/types.js";
 import { later, now } from "../common/waiting.js";
 import { contentOf } from "../common/wire.js";
@@ -117,7 +117,7 @@ export class Channel<In = Data, Out = unknown> extends NamedService {
 
   /** Sends a message to the channel's current subscribers, with at-most-once delivery. */
   async publish(message: In, options: CallOptions = {}): Promise<void> {
-    warnUnknown("channel.publish", options, CALL);
+    rejectUnknown("channel.publish", options, CALL);
     const [name, body] = [this.name, this.#encode(message)];
     const query = { client: this.sessions.identity.clientId, ...this.#sender };
     const request = { method: "POST", path: "messages", name, body, query } as const;
@@ -131,7 +131,7 @@ export class Channel<In = Data, Out = unknown> extends NamedService {
    * `ready` promise resolves.
    */
   listen(options: ListenOptions = {}): Feed<MessageEvent<Out>> {
-    warnUnknown("channel.listen", options, [...FEED, "remote"]);
+    rejectUnknown("channel.listen", options, [...FEED, "remote"]);
     const query = { remote: options.remote, client: this.sessions.identity.clientId };
     const followsMajority = this.sessions.identity.usesSessions || !options.remote;
     const subscription = { channel: this.name };
@@ -163,7 +163,7 @@ export class Channel<In = Data, Out = unknown> extends NamedService {
 
   /** Sends a request to all nodes, or only to `node`, and returns one `Answer` per node. */
   async ask(body?: In, options: AskOptions = {}): Promise<Answer[]> {
-    warnUnknown("channel.ask", options, [...CALL, "node", "patienceMs"]);
+    rejectUnknown("channel.ask", options, [...CALL, "node", "patienceMs"]);
     return this.#ask(body, options);
   }
 
@@ -196,11 +196,11 @@ export class Channel<In = Data, Out = unknown> extends NamedService {
    * Each node accepts one handler per client and channel, or one per channel without sessions.
    * Throws a `CoterieError` with the code `exists` if no node known to the client accepts this one.
    */
-  answer(
+  async answer(
     handler: (question: Question & Out, context: WorkContext) => Data | Promise<Data>,
     options: WorkerOptions = {},
   ): Promise<Worker> {
-    warnUnknown("channel.answer", options, WORKER);
+    rejectUnknown("channel.answer", options, WORKER);
     const query = { client: this.sessions.identity.clientId, ...this.#sender };
     const respond = inCurrentContext((question: Sent<Question>, context: WorkContext) =>
       handler(this.#decode(received<Question>(question)), context));

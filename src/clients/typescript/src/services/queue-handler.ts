@@ -2,7 +2,8 @@
 import { types } from "node:util";
 
 import type { Codec } from "../common/codec.js";
-import { CoterieError, messageOf, Reject } from "../common/errors.js";
+import { CoterieError, messageOf } from "../common/errors.js";
+import { Reject } from "../common/outcomes.js";
 import type { Data } from "../common/types.js";
 import type { Report, WorkSource } from "../common/work-loop.js";
 import type { Transport } from "../transport/transport.js";

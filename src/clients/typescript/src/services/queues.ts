@@ -5,9 +5,7 @@ import { encodeValue, type Codec, type Decoded } from "../common/codec.js";
 import { inCurrentContext } from "../common/context.js";
 import { CoterieError, indeterminate, isOutage, unless } from "../common/errors.js";
 import { checkName } from "../common/names.js";
-import {
-  CALL, checkInteger, numberOf, rejectUnknown, warnUnknown, WORKER,
-} from "../common/options.js";
+import { CALL, checkInteger, numberOf, rejectUnknown, WORKER } from "../common/options.js";
 import type { CallOptions, Data } from "../common/types.js";
 import { now } from "../common/waiting.js";
 import { toJson, type Request } from "../common/wire.js";
@@ -51,22 +49,14 @@ interface Counted {
   count: number;
 }
 
-/**
- * Warns each time that `add` ignores an argument, which is lost data if the caller means BullMQ's
- * `add(name, data, options)`. Version 0.3.0 accepts such a call, so it must not fail.
- */
-function warnIgnored(queue: string, options: unknown, third: unknown): void {
+/** Refuses BullMQ's `add(name, data, options)`, whose data would be lost. */
+function checkAdd(options: unknown, third: unknown): void {
   // `messages.map(queue.add, queue)` passes an index and the array.
   if (typeof options === "number" && Array.isArray(third)) return;
-  const isObject = typeof options === "object" && !Array.isArray(options);
-  const unknown = isObject ? Object.keys(options ?? {}).filter((key) => !ADD.includes(key)) : [];
-  if (isObject && unknown.length === 0 && third === undefined) return;
-  const what = unknown.length > 0
-    ? `the unknown options ${JSON.stringify(unknown.slice(0, 10))}`
-    : `its ${isObject ? "third" : "second"} argument`;
-  process.emitWarning(`queue.add on ${JSON.stringify(queue)} has ignored ${what}: to pass data, ` +
-    "call queue(name, 'json').add(data, options), where the options are " +
-    ADD.join(", "), "CoterieOption");
+  rejectUnknown("queue.add", options, ADD);
+  if (third === undefined) return;
+  throw new CoterieError("bad_argument",
+    "queue.add has no third argument: to pass data, call queue(name, 'json').add(data, options)");
 }
 
 /** Returns the entry with the fields that only the options specify. */
@@ -122,7 +112,7 @@ export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
    */
   async add(entry: In, options: AddOptions = {}): Promise<number> {
     // eslint-disable-next-line prefer-rest-params -- A rest parameter would change the type.
-    warnIgnored(this.name, options, arguments[2]);
+    checkAdd(options, arguments[2]);
     const merged = mergedEntry(this.#entryOf(entry), options);
     if (!this.#chain.interceptsAdds) return this.#adds.add(this.name, encodeEntry(merged), options);
     const send = ([changed = merged]: NewQueueEntry<Data>[]): Promise<number> =>
@@ -150,7 +140,7 @@ export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
    * `limit` if the entries would exceed the queue's size limits.
    */
   async addAll(all: In[], options: AddAllOptions = {}): Promise<number[]> {
-    warnUnknown("queue.addAll", options, [...CALL, "idempotencyKey", "traceparent"]);
+    rejectUnknown("queue.addAll", options, [...CALL, "idempotencyKey", "traceparent"]);
     if (all.length === 0) return [];
     const givenKey = options.idempotencyKey;
     const key = givenKey || randomUUID();
@@ -179,7 +169,7 @@ export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
    * was completed by a transaction, the handler's outcome is ignored.
    */
   async work(handler: QueueHandler<Out>, options: QueueWorkerOptions = {}): Promise<Worker> {
-    warnUnknown("queue.work", options, [...WORKER, "concurrency"]);
+    rejectUnknown("queue.work", options, [...WORKER, "concurrency"]);
     const concurrency = numberOf(options.concurrency);
     checkInteger("concurrency", concurrency, 1);
     const { name } = this;
@@ -201,10 +191,10 @@ export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
    * Returns the queue's statistics and settings. Throws a `CoterieError` with the code `not_found`
    * if it does not exist.
    */
-  info(options: CallOptions = {}): Promise<QueueDetails> {
-    warnUnknown("queue.info", options, CALL);
+  async info(options: CallOptions = {}): Promise<QueueDetails> {
+    rejectUnknown("queue.info", options, CALL);
     const request = { method: "GET", path: "queues", name: this.name, returns: ["due"] } as const;
-    return this.#transport.json<object>(request, options).then(decodeInfo);
+    return decodeInfo(await this.#transport.json(request, options));
   }
 
   /**
@@ -216,7 +206,7 @@ export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
     settings: Partial<QueueConfiguration>,
     options: CallOptions = {},
   ): Promise<QueueConfiguration> {
-    warnUnknown("queue.configure", options, CALL);
+    rejectUnknown("queue.configure", options, CALL);
     const sent = encodeSettings(settings);
     const request = { method: "PUT", path: "queues", name: this.name, body: toJson(sent) } as const;
     const answer = await this.#sessions.startup
@@ -349,7 +339,7 @@ export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
    * times.
    */
   async *deadLetters(options: CallOptions = {}): AsyncIterableIterator<ReceivedEntry & Out> {
-    warnUnknown("queue.deadLetters", options, CALL);
+    rejectUnknown("queue.deadLetters", options, CALL);
     const all = this.#transport.list<NodeEntry>({ path: "aside", name: this.name }, options);
     for await (const entry of all) yield this.#withValue(decodeEntry(entry));
   }
@@ -358,8 +348,8 @@ export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
    * Moves a dead letter back into the queue and resets its attempt count. Returns false if there is
    * no dead letter with this id.
    */
-  retry(id: number, options: CallOptions = {}): Promise<boolean> {
-    warnUnknown("queue.retry", options, CALL);
+  async retry(id: number, options: CallOptions = {}): Promise<boolean> {
+    rejectUnknown("queue.retry", options, CALL);
     return this.#order("POST", id, options);
   }
 
@@ -367,14 +357,14 @@ export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
    * Removes a waiting or dead-lettered entry, and returns whether it existed. Throws a
    * `CoterieError` with the code `held` if a worker is processing the entry.
    */
-  remove(id: number, options: CallOptions = {}): Promise<boolean> {
-    warnUnknown("queue.remove", options, CALL);
+  async remove(id: number, options: CallOptions = {}): Promise<boolean> {
+    rejectUnknown("queue.remove", options, CALL);
     return this.#order("DELETE", id, options);
   }
 
   /** Deletes the queue and its entries. Fails if it has workers, or is a queue's `onFailure`. */
   async drop(options: CallOptions = {}): Promise<void> {
-    warnUnknown("queue.drop", options, CALL);
+    rejectUnknown("queue.drop", options, CALL);
     await this.#sessions.write({ method: "DELETE", path: "queues", name: this.name }, options);
   }
 

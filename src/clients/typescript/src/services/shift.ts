@@ -1,7 +1,8 @@
 // One stream of work at one node: its tickets, their handlers and their results.
-import { CoterieError, hasCode, messageOf, Postpone, Reject, Retry } from "../common/errors.js";
+import { CoterieError, hasCode, messageOf } from "../common/errors.js";
 import { failureOf, isPassiveRefusal, type Failure } from "../common/failure.js";
 import { turnToStart } from "../common/handlers.js";
+import { Postpone, Reject, Retry } from "../common/outcomes.js";
 import type { Data } from "../common/types.js";
 import { Condition, onAbort, pause, Scope, type Signal } from "../common/waiting.js";
 import { hexOf, toJson, type Request } from "../common/wire.js";

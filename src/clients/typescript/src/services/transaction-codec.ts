@@ -30,16 +30,6 @@ function encodeDelivery({ ifCurrent, complete }: Partial<Transaction>): object |
   return { ...completed, complete: true, resultHex: hexOf(complete.result ?? "") };
 }
 
-/** Throws `bad_argument` if a call's options contain a condition, which would have no effect. */
-export function rejectConditions(options: object): void {
-  const conditions = ["if", "ifRevision", "ifExists", "ifCurrent", "complete"];
-  for (const [name, value] of Object.entries(options)) {
-    if (value === undefined || !conditions.includes(name)) continue;
-    throw new CoterieError("bad_argument",
-      `values.transact has no option '${name}': put the condition into the transaction`);
-  }
-}
-
 export function transactionRequest(transaction: Partial<Transaction>): Request {
   const { then = [], enqueue = [], append = [], ifCurrent, complete, ...others } = transaction;
   const { ifExists = [], ...rest } = others;

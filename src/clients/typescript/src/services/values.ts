@@ -2,9 +2,7 @@
 import { mapConcurrently } from "../common/concurrency.js";
 import { CoterieError, hasCode, indeterminate, unless } from "../common/errors.js";
 import { checkName } from "../common/names.js";
-import {
-  CALL, checkInteger, FEED, GUARDED, READ, rejectUnknown, warnUnknown,
-} from "../common/options.js";
+import { CALL, checkInteger, FEED, GUARDED, READ, rejectUnknown } from "../common/options.js";
 import type {
   CallOptions, Content, Data, FeedOptions, GuardedOptions, ReadOptions,
 } from "../common/types.js";
@@ -15,10 +13,10 @@ import type { Transport } from "../transport/transport.js";
 import type { Sessions } from "../session/sessions.js";
 import { copyOf, type Chain } from "./middleware.js";
 import { listSnapshot } from "./snapshot.js";
-import { rejectConditions, transactionRequest } from "./transaction-codec.js";
+import { transactionRequest } from "./transaction-codec.js";
 import type { Transaction, TransactionOutcome } from "./transaction-types.js";
 
-const PUT = [...GUARDED, "ifRevision", "ttlMs", "ephemeral"];
+const PUT = [...GUARDED, "ttlMs", "ephemeral"];
 const WATCH = [...FEED, "after"];
 const REVISION = ["revision"];
 
@@ -137,7 +135,7 @@ export class Values {
   /** Returns the key's value and revision, or `undefined` if the key does not exist. */
   async get(key: string, options: ReadOptions = {}): Promise<Value | undefined> {
     checkName("a key", key);
-    warnUnknown("values.get", options, READ);
+    rejectUnknown("values.get", options, READ);
     const query = { stale: options.stale, maxAgeMs: options.maxAgeMs };
     const request = { method: "GET", path: "values", name: key, query, returns: "value" } as const;
     const { revision, body } = await this.#transport.send(request, options);
@@ -164,7 +162,7 @@ export class Values {
    */
   async put(key: string, value: Data, options: PutOptions = {}): Promise<number> {
     checkName("a key", key);
-    warnUnknown("values.put", options, PUT);
+    rejectUnknown("values.put", options, [...PUT, "ifRevision"]);
     const ephemeral = options.ephemeral || undefined;
     const query = { ttlMs: options.ttlMs, ephemeral, ...guardQuery(options.guard) };
     const headers = condition(options);
@@ -186,7 +184,7 @@ export class Values {
     values: Iterable<readonly [string, Data]> | Readonly<Record<string, Data>>,
     options: Omit<PutOptions, "ifRevision"> = {},
   ): Promise<Map<string, number>> {
-    rejectUnknown("values.putMany", options, [...GUARDED, "ttlMs", "ephemeral"]);
+    rejectUnknown("values.putMany", options, PUT);
     const entries = [...new Map(Symbol.iterator in values ? values : Object.entries(values))];
     for (const [key] of entries) checkName("a key", key);
     const revisions = new Map<string, number>();
@@ -209,12 +207,13 @@ export class Values {
    * Sets the key only if it has the given revision. Pass 0 to set the key only if it does not
    * exist. Returns the new revision, or `undefined` on a revision mismatch.
    */
-  compareAndSet(
+  async compareAndSet(
     key: string,
     revision: number,
     value: Data,
     options: Omit<PutOptions, "ifRevision"> = {},
   ): Promise<number | undefined> {
+    rejectUnknown("values.compareAndSet", options, PUT);
     return unless("other_revision", this.put(key, value, { ...options, ifRevision: revision }));
   }
 
@@ -226,9 +225,6 @@ export class Values {
   async add(key: string, amount = 1, options: CounterOptions = {}): Promise<number> {
     checkName("a key", key);
     checkInteger("amount", amount, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
-    if (typeof options !== "object") {
-      throw new CoterieError("bad_argument", "values.add takes a TTL as the option { ttlMs }");
-    }
     rejectUnknown("values.add", options, [...GUARDED, "ifRevision", "ttlMs"]);
     const { ttlMs, ifRevision: revision } = options;
     // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-conversion -- For numbers.
@@ -243,7 +239,7 @@ export class Values {
   /** Removes the key and returns whether it existed. */
   async remove(key: string, options: RemoveOptions = {}): Promise<boolean> {
     checkName("a key", key);
-    warnUnknown("values.remove", options, [...GUARDED, "ifRevision"]);
+    rejectUnknown("values.remove", options, [...GUARDED, "ifRevision"]);
     const query = guardQuery(options.guard);
     const headers = condition(options);
     const call = this.#sessions.write(
@@ -259,7 +255,7 @@ export class Values {
    */
   async *list(prefix = "", options: ReadOptions = {}): AsyncIterableIterator<Value> {
     checkName("a prefix", prefix);
-    warnUnknown("values.list", options, READ);
+    rejectUnknown("values.list", options, READ);
     const request = { path: "values", query: { prefix, limit: 1_000 } };
     for await (const one of this.#transport.list<Listed>(request, options)) yield valueOf(one);
   }
@@ -280,7 +276,7 @@ export class Values {
   /** Iterates in order over the keys that start with `prefix`, without fetching values. */
   async *keys(prefix = "", options: ReadOptions = {}): AsyncIterableIterator<string> {
     checkName("a prefix", prefix);
-    warnUnknown("values.keys", options, READ);
+    rejectUnknown("values.keys", options, READ);
     const request = { path: "values", query: { prefix, limit: 1_000, keysOnly: true } };
     for await (const one of this.#transport.list<Listed>(request, options)) yield one.key;
   }
@@ -297,8 +293,7 @@ export class Values {
     transaction: Partial<Transaction>,
     options: GuardedOptions = {},
   ): Promise<TransactionOutcome> {
-    rejectConditions(options);
-    warnUnknown("values.transact", options, GUARDED);
+    rejectUnknown("values.transact", options, GUARDED);
     if (!this.#chain.interceptsAdds || !Array.isArray(transaction.enqueue)) {
       return this.#commit(transaction, options);
     }
@@ -315,7 +310,7 @@ export class Values {
    */
   watch(prefix = "", options: WatchOptions = {}): Feed<ValueEvent> {
     checkName("a prefix", prefix);
-    warnUnknown("values.watch", options, WATCH);
+    rejectUnknown("values.watch", options, WATCH);
     return this.openWatch({ query: { prefix } }, options);
   }
 
@@ -325,7 +320,7 @@ export class Values {
    */
   watchKey(key: string, options: WatchOptions = {}): Feed<ValueEvent> {
     checkName("a key", key);
-    warnUnknown("values.watch", options, WATCH);
+    rejectUnknown("values.watchKey", options, WATCH);
     return this.openWatch({ name: key }, options);
   }
 

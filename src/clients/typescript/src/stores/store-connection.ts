@@ -3,7 +3,8 @@ import { types } from "node:util";
 
 import { inCurrentContext } from "../common/context.js";
 import { CoterieError, ignore } from "../common/errors.js";
-import { Cluster, connect, type ConnectOptions } from "../services/cluster.js";
+import { rejectUnknown } from "../common/options.js";
+import { Cluster, CONNECT, connect, type ConnectOptions } from "../services/cluster.js";
 import type { Values } from "../services/values.js";
 
 export interface StoreOptions {
@@ -34,6 +35,7 @@ export class StoreConnection {
           "with the options of `connect`");
     }
     const [shared, options] = source instanceof Cluster ? [source, {}] : [undefined, source];
+    rejectUnknown("a store's cluster", options, CONNECT);
     this.#cluster = shared;
     // The first call finds out whether a node responds, so that it waits for one timeout only.
     this.#connect = inCurrentContext(() => connect({ ...options, lazyConnect: true }));
