@@ -15,14 +15,14 @@ def resent_write(bed: Testbed) -> None:
         relay.inject()
 
     operator, relay = bed.connect(), Relay(bed.folder / "relay.sock", bed.folder / "a/api.sock")
-    relay.inject("lose", b"POST /v1/journals")
+    relay.inject("lose", b"POST /v1/journal")
     appending = bed.connect(addresses=[relay.address], application="known").begin("append", name="known", message="once")
     eventually(lambda: operator.read(name="known", after=0), equals(["once"]))
     end_session("known")
     equal([appending.take()], [entry["id"] for entry in bed.http("a", "GET", "journals/known")["items"]])
 
     bed.http("a", "PUT", "queues/forgotten", {"key_window_ms": 1000})
-    relay.inject("lose", b"POST /v1/queues")
+    relay.inject("lose", b"POST /v1/queue")
     adding = bed.connect(addresses=[relay.address], application="forgotten").begin("add", name="forgotten", message="once", type="once")
     eventually(lambda: len(operator.entries(name="forgotten", type="once")), equals(1))
     later = operator.add(name="forgotten", message="later", key="later")
