@@ -1,4 +1,4 @@
-"""Compares the names in the Java client's sources with the CLI's help and with the table of aliases."""
+"""Compares the names in the Java client's sources with the CLI's help."""
 
 import pathlib
 import re
@@ -8,7 +8,6 @@ from nodes import COTERIE, check
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PACKAGE = ROOT / "src/clients/java/src/main/java/coterie"
-OLDER_FORM = "Superseded by {@link "
 # Each option of the command must be a method of one of these classes, or a parameter of such a method.
 CLASSES = {
     "cache invalidate": ["Caches"],
@@ -43,14 +42,10 @@ COUNTERPARTS = {
 CLI_ONLY = {"queue entries --all", "queue entries --max", "queue work --drain"}
 
 
-def methods(name: str) -> list[tuple[str, str, list[str]]]:
-    """Returns the name, the Javadoc and the parameter names of each documented public method of the class."""
-    found = re.findall(r"/\*\*((?:(?!\*/).)*)\*/\s+public [^(){};]*?(\w+)\(([^)]*)\)", (PACKAGE / f"{name}.java").read_text(), re.S)
-    return [(method, javadoc.lstrip("\n *"), re.findall(r"(\w+)(?:,|$)", parameters)) for javadoc, method, parameters in found]
-
-
-def standard_names(name: str) -> set[str]:
-    return {word for method, javadoc, parameters in methods(name) if not javadoc.startswith(OLDER_FORM) for word in (method, *parameters)}
+def names_in(owner: str) -> set[str]:
+    """Returns the names and the parameter names of the class's documented public methods."""
+    found = re.findall(r"\*/\s+public [^(){};]*?(\w+)\(([^)]*)\)", (PACKAGE / f"{owner}.java").read_text())
+    return {word for method, parameters in found for word in (method, *re.findall(r"(\w+)(?:,|$)", parameters))}
 
 
 def cli_options(command: str) -> list[str]:
@@ -61,24 +56,10 @@ def cli_options(command: str) -> list[str]:
 def has_counterpart(option: str) -> bool:
     if option in COUNTERPARTS:
         owner, name = COUNTERPARTS[option].split(".")
-        return name in standard_names(owner)
+        return name in names_in(owner)
     command, words = option.split(" --")
     name = re.sub("-(.)", lambda dash: dash[1].upper(), words)
-    return any(name in standard_names(owner) for owner in CLASSES[command])
-
-
-def older_forms() -> list[tuple[str, str]]:
-    """Returns the class and method of each older name in the table of aliases."""
-    forms = []
-    for cell in re.findall(r"^\| Java \|.*\| (.*) \|$", (ROOT / "docs/reference/aliases.md").read_text(), re.M):
-        owner = re.findall(r"`(\w+)\.", cell)[0]
-        forms += [(owner, method) for method in re.findall(r"`(?:\w+\.)?(\w+)(?:\(\))?`", cell)]
-    return forms
-
-
-def is_marked(owner: str, name: str) -> bool:
-    overloads = [javadoc for method, javadoc, _ in methods(owner) if method == name]
-    return bool(overloads) and all(javadoc.startswith(OLDER_FORM) for javadoc in overloads)
+    return any(name in names_in(owner) for owner in CLASSES[command])
 
 
 def check_names() -> None:
@@ -87,6 +68,3 @@ def check_names() -> None:
     check(f"the client has a counterpart of {len(options - CLI_ONLY)} options of the CLI", not missing, missing)
     unknown = {*COUNTERPARTS, *CLI_ONLY} - options
     check("the CLI has every option that is listed as an exception", not unknown, unknown)
-    forms = older_forms()
-    unmarked = [form for form in forms if not is_marked(*form)]
-    check(f"the Javadoc of {len(forms)} older forms begins with their replacement", bool(forms) and not unmarked, unmarked)

@@ -51,7 +51,7 @@ final class HomeChecks {
     }
     Files.move(SHARED_HOME, ROOT.resolve("gone"));
     use(() -> Files.move(ROOT.resolve("gone"), SHARED_HOME));
-    need(tryOnce(a(), "homeless") && a().journals().enqueue("homeless", "", "") > 0,
+    need(tryOnce(a(), "homeless") && a().journal("homeless").append("", "") > 0,
         "services need the shared home");
   }
 

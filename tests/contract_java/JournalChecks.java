@@ -51,13 +51,13 @@ final class JournalChecks {
 
   // This follows Confluence's batch loop.
   private static void guide() throws Exception {
-    need(b().journals().countEntries(GUIDE_JOURNAL) == 0, "not empty");
+    need(b().journal(GUIDE_JOURNAL).count("default") == 0, "not empty");
     try (var early = join("down")) {
-      early.journals().countEntries(GUIDE_JOURNAL);
+      early.journal(GUIDE_JOURNAL).count("default");
     }
     var writers = beside(() -> together(10, thread -> {
       for (int i = 0; i < 100; i++) {
-        ALL.get(thread % 3).journals().enqueue(GUIDE_JOURNAL, "my_entry_type", "my_message");
+        ALL.get(thread % 3).journal(GUIDE_JOURNAL).append("my_entry_type", "my_message");
         nap(10);
       }
     }));
@@ -77,27 +77,27 @@ final class JournalChecks {
   }
 
   private static void limits() {
-    var journals = a().journals();
-    journals.enqueue("a".repeat(255), "t".repeat(255), "\ud83d\ude00".repeat(2047));
-    journals.enqueue("limits", "", "");
+    a().journal("a".repeat(255)).append("t".repeat(255), "\ud83d\ude00".repeat(2047));
+    a().journal("limits").append("", "");
     for (var name : List.of("a".repeat(256), "A", "a-b", "a b", "")) {
-      var code = fails(() -> journals.enqueue(name, "", ""));
+      var code = fails(() -> a().journal(name).append("", ""));
       need(code.equals("bad_name"), "the name '" + name + "' gives " + code);
     }
-    need(fails(() -> journals.enqueue("limits", "t".repeat(256), "")).equals("limit")
-        && fails(() -> journals.enqueue("limits", "", "m".repeat(2048))).equals("limit"),
+    need(fails(() -> a().journal("limits").append("t".repeat(256), "")).equals("limit")
+        && fails(() -> a().journal("limits").append("", "m".repeat(2048))).equals("limit"),
         "over the limit");
     a().journal("limits").setMaxMessageLength(1 << 20);
-    journals.enqueue("limits", "", "m".repeat(1 << 20));
+    a().journal("limits").append("", "m".repeat(1 << 20));
   }
 
   private static void partialBatches() {
     var journals = a().journals();
+    var parts = a().journal("parts");
     var stalled = a().values().transaction().append("parts", "", "late");
-    var ids = IntStream.range(0, 10).mapToObj(i -> journals.enqueue("parts", "", "" + i)).toList();
-    Supplier<Long> head = () -> journals.peek("parts", 1).get(0).id();
-    need(journals.peek("parts", 3).equals(journals.peek("parts", 3))
-        && journals.countEntries("parts") == 10, "peek or count");
+    var ids = IntStream.range(0, 10).mapToObj(i -> parts.append("", "" + i)).toList();
+    Supplier<Long> head = () -> parts.peek("default", 1).get(0).id();
+    need(parts.peek("default", 3).equals(parts.peek("default", 3))
+        && parts.count("default") == 10, "peek or count");
     need(journals.processEntries("parts", 4,
         batch -> batch.size() == 4 ? Result.partial(ids.get(1)) : null) == 2
         && head.get().equals(ids.get(2)), "partial");
@@ -106,9 +106,9 @@ final class JournalChecks {
     var code = fails(() -> journals.processEntries("parts", 4, batch -> {
       throw new IllegalStateException();
     }));
-    need(code.equals("IllegalStateException") && journals.countEntries("parts") == 6, "exception");
-    journals.reset("parts");
-    need(journals.countEntries("parts") == 0 && b().journals().countEntries("parts") == 10,
+    need(code.equals("IllegalStateException") && parts.count("default") == 6, "exception");
+    parts.reset("default");
+    need(parts.count("default") == 0 && b().journal("parts").count("default") == 10,
         "reset");
     stalled.commit();
     need(drain(a(), "parts").size() == 1, "a late commit was skipped");
@@ -116,12 +116,12 @@ final class JournalChecks {
 
   private static void values() {
     var journals = a().journals();
-    var ids = IntStream.range(0, 4).mapToObj(i -> journals.enqueue("values", "", "")).toList();
+    var ids = IntStream.range(0, 4).mapToObj(i -> a().journal("values").append("", "")).toList();
     var results = List.of(EntryProcessorResult.partial("3 left", ids.get(0)),
         EntryProcessorResult.failure("2 left", ids.get(2)), EntryProcessorResult.success("0 left"));
     for (var result : results) {
       var returned = journals.processEntriesAs("values", 9, batch -> result);
-      need(returned.equals(Optional.of(journals.countEntries("values") + " left")),
+      need(returned.equals(Optional.of(a().journal("values").count("default") + " left")),
           returned + " is returned for " + result.value());
     }
     need(journals.processEntriesAs("values", 9, batch -> results.get(2)).isEmpty(),
@@ -136,7 +136,7 @@ final class JournalChecks {
       return Result.done();
     }));
     for (int i = 0; i < 200; i++) {
-      sent.put(a().journals().enqueue("index", "page", ""), now());
+      sent.put(a().journal("index").append("page", ""), now());
       nap(5);
     }
     eventually(arrived::size, count -> count == 200);
@@ -145,7 +145,7 @@ final class JournalChecks {
   }
 
   private static void crash() throws Exception {
-    a().journals().enqueue("crash", "", "x");
+    a().journal("crash").append("", "x");
     Child.spawn("crash", "crashes").process().waitFor();
     var journals = join("crashes").journals();
     need(journals.processEntries("crash", "default", 9, ofSeconds(9), batch -> Result.done()) == 1,
@@ -154,7 +154,7 @@ final class JournalChecks {
 
   private static void exit() throws Exception {
     for (int i = 0; i < 5; i++) {
-      a().journals().enqueue("exit", "", "");
+      a().journal("exit").append("", "");
     }
     var child = Child.spawn("exit", "exits");
     child.send("TERM");
@@ -167,7 +167,7 @@ final class JournalChecks {
   private static void retention() throws Exception {
     var journal = a().journal("short");
     journal.setRetention(ofSeconds(1));
-    b().journals().countEntries("short");
+    b().journal("short").count("default");
     journal.append("", "old");
     eventually(ofSeconds(62), () -> journal.read(0, 9).entries(), List::isEmpty);
     journal.setRetention(ofMinutes(9));
@@ -180,7 +180,7 @@ final class JournalChecks {
 
   private static void defaultOptions() {
     for (int i = 0; i < 10; i++) {
-      a().journals().enqueue("plain", "", "");
+      a().journal("plain").append("", "");
     }
     var counts = IntStream.of(0, 1, 2, 0).mapToObj(i -> drain(host(i), "plain").size()).toList();
     need(counts.equals(List.of(10, 10, 10, 0)),

@@ -81,7 +81,7 @@ final class LifecycleChecks {
     cache.get("k");
     runs.set(0);
     local.set(0);
-    a().journals().enqueue("standby", "", "");
+    a().journal("standby").append("", "");
     Thread.sleep(1000);
     need(drain(me, "standby").size() == 1 && fails(() -> tryOnce(me, "any")).equals("passive")
         && runs.get() + local.get() == 0, "a passive instance works, or reads no journal");

@@ -164,9 +164,9 @@ final class OutageChecks {
       loads.incrementAndGet();
       return key;
     });
-    me.journals().enqueue("minority", "", "processed");
+    me.journal("minority").append("", "processed");
     drain(me, "minority");
-    me.journals().enqueue("minority", "", "pending");
+    me.journal("minority").append("", "pending");
     other.messaging().registerListener("m", message -> heard.countDown());
     use(me.scheduler().scheduleLocal("l", everyTenthOfASecond(), counting(local)));
     use(freeze(1, 2));
@@ -180,17 +180,18 @@ final class OutageChecks {
     limitation(loads.get() == 1, "without a quorum, a cache calls its loader for every read,"
         + " because it may miss invalidations");
     for (var call : List.<Callable<?>>of(() -> other.lock("any"),
-        () -> other.journals().enqueue("minority", "", ""))) {
+        () -> other.journal("minority").append("", ""))) {
       long began = now();
       var code = fails(call);
       also(!code.isEmpty() && now() - began < 3500,
           "a write gave '" + code + "' after " + (now() - began) + " ms");
     }
     long began = now();
-    var pending = me.journals().peek("minority", 9).stream().map(Journal.Entry::message).toList();
-    also(pending.equals(List.of("pending")) && me.journals().countEntries("minority") == 1
+    var pending = me.journal("minority").peek("default", 9).stream()
+        .map(Journal.Entry::message).toList();
+    also(pending.equals(List.of("pending")) && me.journal("minority").count("default") == 1
         && now() - began < 2000, "peek gave " + pending + " after " + (now() - began) + " ms");
-    also(!me.journals().waitVisible("minority", ofMillis(500)), "visible without a quorum");
+    also(!me.journal("minority").waitVisible(ofMillis(500)), "visible without a quorum");
   }
 
   private static void totalCrash() throws Exception {
@@ -205,7 +206,7 @@ final class OutageChecks {
     a().scheduler().runNow("kept");
     eventually(() -> outcomes("kept"), all -> all.contains("success") && local.get() > 0);
     var before = a().scheduler().getJobDetails("kept").get();
-    long id = a().journals().enqueue("durable", "", "");
+    long id = a().journal("durable").append("", "");
     try (AutoCloseable revival = () -> together(3, Cluster::revive)) {
       crash(0);
       var code = failsToRun(() -> need(homes.call().equals(homesBefore), ""));
@@ -216,7 +217,8 @@ final class OutageChecks {
     }
     awaitReady();
     var after = b().scheduler().getJobDetails("kept").get();
-    need(b().journals().peek("durable", 1).get(0).id() == id && after.last().equals(before.last())
+    need(b().journal("durable").peek("default", 1).get(0).id() == id
+        && after.last().equals(before.last())
         && after.next().equals(before.next())
         && after.parameters().equals(Map.of("map", Map.of("list", List.of(1L)))),
         "lost in a crash of all nodes");

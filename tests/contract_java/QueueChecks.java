@@ -41,7 +41,7 @@ final class QueueChecks {
       times.add(now());
       return times.size() > 3 ? Result.done() : Result.retry("refused");
     }));
-    eventually(() -> queue.info().get(), info -> info.aside() == 1);
+    eventually(() -> queue.info().get(), info -> info.dead() == 1);
     need(times.get(0) - began >= 500
         && times.get(2) - times.get(1) > times.get(1) - times.get(0), "times " + times);
     need(queue.deadLetters().findFirst().get().error().get().equals("refused"), "no dead letter");

@@ -30,7 +30,7 @@ final class SingleNodeChecks {
   }
 
   private static void checkServices(Coterie only) throws Exception {
-    need(tryOnce(only, "one") && only.journals().enqueue("one", "", "") > 0
+    need(tryOnce(only, "one") && only.journal("one").append("", "") > 0
         && drain(only, "one").size() == 1
         && SchedulerChecks.runOnce(only, only, "single", job("single")).attempt() == 1
         && only.caches().getCache("one", key -> key).get("k").equals("k"), "a service differs");

@@ -44,7 +44,7 @@ final class TopologyChecks {
       while (!stop.get()) {
         need(tryOnce(host(i), "joining " + i), "a lock was refused");
         SchedulerChecks.runOnce(host(i), host(i), "joining " + i, job("joining " + i));
-        host(i).journals().enqueue("joining", "", "");
+        host(i).journal("joining").append("", "");
         appended.incrementAndGet();
       }
     }));

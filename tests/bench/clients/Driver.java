@@ -246,7 +246,7 @@ public final class Driver {
 
     @Override
     public long backlog() {
-      return queue.info().map(info -> info.length() + info.taken() + info.aside()).orElse(0L);
+      return queue.info().map(info -> info.length() + info.active() + info.dead()).orElse(0L);
     }
 
     @Override

@@ -39,7 +39,7 @@ final class CachesTest extends Fixture {
     var told = new LinkedBlockingQueue<Invalidation>();
     try (var watch = a.caches().watch(ODD).listen(told::add)) {
       for (var forget : List.<Executable>of(() -> b.caches().invalidateAndWait(ODD, ODD),
-          () -> b.caches().invalidateMarked(ODD, "mark"), cache::removeAll,
+          () -> b.caches().invalidateTagged(ODD, "mark"), cache::removeAll,
           () -> assertTrue(cache.get("1") < cache.get("2")))) {
         int before = cache.get(ODD);
         forget.execute();

@@ -25,7 +25,7 @@ public final class Exiting {
 
   /** The hook holds nothing that would show the client that it is still in use. */
   private static void flushInHook(Coterie cluster, String mode) {
-    cluster.journals().enqueue(mode, "t", "m");
+    cluster.journal(mode).append("t", "m");
     cluster.journals().processEntries(mode, "c", 9, Duration.ofMinutes(1), e -> Result.done());
     var worker = cluster.queue("exiting").work(1, work -> Result.done());
     Runtime.getRuntime().addShutdownHook(new Thread(new FutureTask<>(() -> {

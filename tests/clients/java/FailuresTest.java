@@ -35,7 +35,7 @@ final class FailuresTest extends Kit {
       victim.queue(fault).work(1, work -> {
         taken.add(work);
         work.stop().await();
-        return Result.back();
+        return Result.requeue();
       });
       var first = next(taken);
       var held = victim.lock(fault);

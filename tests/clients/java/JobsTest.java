@@ -46,7 +46,7 @@ final class JobsTest extends Fixture {
     var runs = new LinkedBlockingQueue<Scheduler.Run>();
     Handler<Scheduler.Run> runner = run -> {
       runs.add(run);
-      return run.stop().await(LONG) ? Result.done("stopped") : Result.failed("no stop");
+      return run.stop().await(LONG) ? Result.done("stopped") : Result.reject("no stop");
     };
     var running = b.scheduler().registerJobRunner("r", runner);
     fails("exists", () -> b.scheduler().registerJobRunner("r", runner));
@@ -114,7 +114,7 @@ final class JobsTest extends Fixture {
       var started = beside(() -> client.scheduler().registerJobRunner("r", run -> {
         began.add(run.stop());
         mayEnd.acquireUninterruptibly();
-        return Result.back();
+        return Result.requeue();
       }));
       var stream = mock.next().stream("'type':'ready','ticket':'w.0'", "'type':'work','ticket':"
           + "'w.1','run':{'job':'j','scheduled':'2026-01-01T00:00:00Z','attempt':1,'fence':'1',"

@@ -47,7 +47,7 @@ final class JournalsTest extends Fixture {
   void consumersAreListedAndRemovedAndLimitsAreSet() {
     var journal = a.journal("managed");
     journal.append("t", "m");
-    a.journals().reset("managed");
+    journal.reset("default");
     assertEquals("default", journal.consumers().get(0).name());
     journal.removeConsumer("default");
     assertEquals(List.of(), journal.consumers());
@@ -138,8 +138,8 @@ final class JournalsTest extends Fixture {
 
   private static void pollJournal(Coterie client, String name) {
     var journals = client.journals();
-    var ids = IntStream.range(0, 4).mapToObj(i -> journals.enqueue(name, "t", "m")).toList();
-    assertEquals(4L, journals.countEntries(name));
+    var ids = IntStream.range(0, 4).mapToObj(i -> client.journal(name).append("t", "m")).toList();
+    assertEquals(4L, client.journal(name).count("default"));
     assertThrows(ArithmeticException.class,
         () -> journals.processEntries(name, "default", 3, LONG, all -> {
           throw new ArithmeticException();
@@ -149,10 +149,10 @@ final class JournalsTest extends Fixture {
     assertEquals(2,
         journals.processEntries(name, "default", 3, LONG, all -> Result.failure(ids.get(2))));
     assertEquals(ids.subList(2, 4),
-        journals.peek(name, 9).stream().map(Journal.Entry::id).toList());
-    assertEquals(2L, journals.countEntries(name));
-    journals.reset(name);
-    assertEquals(0L, journals.countEntries(name));
+        client.journal(name).peek("default", 9).stream().map(Journal.Entry::id).toList());
+    assertEquals(2L, client.journal(name).count("default"));
+    client.journal(name).reset("default");
+    assertEquals(0L, client.journal(name).count("default"));
     assertEquals(0,
         journals.processEntries(name, "default", 3, Duration.ZERO, all -> Result.done()));
   }

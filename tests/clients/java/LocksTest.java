@@ -32,10 +32,10 @@ final class LocksTest extends Fixture {
     var seen = new LinkedBlockingQueue<Optional<Election.Leader>>();
     try (var watch = b.election("e").watch().listen(seen::add)) {
       assertEquals(Optional.empty(), next(seen));
-      try (var term = a.election("e").stand("first")) {
+      try (var term = a.election("e").campaign("first")) {
         assertEquals(Optional.of(new Election.Leader("a", "first", term.fence())), next(seen));
         assertEquals("first", b.election("e").leader().get().label());
-        assertTrue(b.election("e").tryStand("second", Duration.ZERO).isEmpty());
+        assertTrue(b.election("e").tryCampaign("second", Duration.ZERO).isEmpty());
       }
       assertEquals(Optional.empty(), next(seen));
     }

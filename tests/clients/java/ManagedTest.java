@@ -72,7 +72,7 @@ final class ManagedTest extends Kit {
       var all = List.of(first, second, third, fourth);
       assertEquals(List.of("own", "own", "third", "fourth"),
           all.stream().map(one -> one.instance().name()).toList());
-      first.journals().enqueue("shared", "t", "m");
+      first.journal("shared").append("t", "m");
       for (var one : all) {
         assertEquals(one == second ? 0L : 1L, one.journal("shared").count("c"));
         if (one != second) {

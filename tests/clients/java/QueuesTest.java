@@ -15,8 +15,6 @@ import java.util.Optional;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.MethodSource;
 
 /** Queue options, handlers and deliveries, beyond the conformance scenarios. */
 final class QueuesTest extends Fixture {
@@ -25,15 +23,10 @@ final class QueuesTest extends Fixture {
 
   private final WorkQueue mockQueue = plain.queue("q");
 
-  static List<List<Result>> standardAndReleasedNames() {
-    return List.of(
-        List.of(Result.retry("1"), Result.retry("2", SOON), Result.requeue(), Result.reject("no")),
-        List.of(Result.again("1"), Result.again("2", SOON), Result.back(), Result.failed("no")));
-  }
-
-  @ParameterizedTest
-  @MethodSource("standardAndReleasedNames")
-  void retryCountsAnAttemptAndRequeueDoesNot(List<Result> results) throws Exception {
+  @Test
+  void retryCountsAnAttemptAndRequeueDoesNot() throws Exception {
+    var results =
+        List.of(Result.retry("1"), Result.retry("2", SOON), Result.requeue(), Result.reject("no"));
     var queue = a.queue("attempts");
     queue.configure(new QueueOptions().attempts(9).backoff(SOON, LONG));
     long id = queue.add("entry");
@@ -53,7 +46,8 @@ final class QueuesTest extends Fixture {
     queue.configure(new QueueOptions().maxEntries(2).maxBytes(1000).dedupWindow(SOON));
     isFullFor("limited", "x".repeat(2000));
     long first = queue.add(new QueueItem("entry").idempotencyKey("k"));
-    eventually(() -> queue.add(new QueueItem("entry").key("k")), id -> id != first);
+    eventually(() -> queue.add(new QueueItem("entry").idempotencyKey("k")),
+        id -> id != first);
     isFullFor("limited", "third");
   }
 
@@ -83,8 +77,8 @@ final class QueuesTest extends Fixture {
   @Test
   void deadLettersAreListedRetriedAndRemoved() throws Exception {
     var queue = a.queue("q");
-    queue.configure(new QueueOptions().attempts(2).pauses(SOON, LONG));
-    queue.add(new QueueItem("good").key(ODD));
+    queue.configure(new QueueOptions().attempts(2).backoff(SOON, LONG));
+    queue.add(new QueueItem("good").idempotencyKey(ODD));
     var ids = queue.addAll(List.of(new QueueItem("throws"), new QueueItem("bad").priority(9)));
     var calls = new AtomicInteger();
     try (var worker = b.queue("q").work(2, work -> {
@@ -93,19 +87,17 @@ final class QueuesTest extends Fixture {
       if (work.message().equals("throws")) {
         throw new IllegalStateException("half \ud83d");
       }
-      return work.message().equals("good") ? Result.done() : Result.failed("no");
+      return work.message().equals("good") ? Result.done() : Result.reject("no");
     })) {
-      eventually(() -> queue.aside().count(), count -> count == 2);
-      eventually(() -> queue.info().get(), info -> info.taken() == 0);
+      eventually(() -> queue.deadLetters().count(), count -> count == 2);
+      eventually(() -> queue.info().get(), info -> info.active() == 0);
     }
     assertEquals(4, calls.get());
-    var info = new WorkQueue.Info("q", 1, 2, 3, 4, Duration.ZERO, Optional.empty());
-    assertEquals(List.of(2L, 3L, 4L), List.of(info.ready(), info.active(), info.dead()));
-    assertTrue(info.toString().contains("length=1, ready=2, active=3, dead=4,"));
-    assertTrue(queue.aside().anyMatch(entry -> entry.error().equals(Optional.of("no"))));
+    var info = queue.info().orElseThrow();
+    assertEquals(List.of(0L, 0L, 2L), List.of(info.ready(), info.active(), info.dead()));
+    assertTrue(queue.deadLetters().anyMatch(entry -> entry.error().equals(Optional.of("no"))));
     assertTrue(queue.retry(ids.get(0)) && queue.remove(ids.get(1)) && !queue.remove(ids.get(1)));
-    var retried = queue.entry(ids.get(0)).orElseThrow();
-    assertEquals(retried.due().orElseThrow(), retried.readyAt().orElseThrow());
+    assertTrue(queue.entry(ids.get(0)).orElseThrow().readyAt().isPresent());
     assertTrue(a.queues().stream().anyMatch(one -> one.name().equals("q") && one.length() == 1));
   }
 

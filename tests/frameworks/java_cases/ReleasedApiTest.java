@@ -8,7 +8,6 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
-import java.util.List;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.function.Consumer;
@@ -17,9 +16,10 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 /**
- * Checks binary compatibility: the client and its modules must still have every line of
- * tests/clients/java-released-api.txt. After a release, add the lines that main() prints for its
- * jars, which must also be on the class path.
+ * Checks binary compatibility with the previous release: the client and its modules have every line
+ * of tests/clients/java-released-api.txt, except for those in java-removed-api.txt. After a
+ * release, empty the latter, and replace the former with what main() prints for the released jars,
+ * which must also be on the class path.
  */
 final class ReleasedApiTest {
   private static final String PUBLIC_CLASS = "coterie/(?!internal/)[\\w$/]*\\.class";
@@ -39,15 +39,16 @@ final class ReleasedApiTest {
   }
 
   @Test
-  void jarsHaveAllReleasedTypesMembersAndRecordComponents() throws Exception {
-    var lost = new ArrayList<>(Files.readAllLines(Path.of(System.getenv("RELEASED_API"))));
+  void jarsLackOnlyTheListedPartsOfTheReleasedApi() throws Exception {
+    var record = Path.of(System.getenv("RELEASED_API"));
+    var lost = new ArrayList<>(Files.readAllLines(record));
     assertTrue(lost.size() > 100);
     var current = new TreeSet<String>();
     for (var name : lost.stream().map(line -> line.split(":")[0]).distinct().toList()) {
       describe(Class.forName("coterie." + name), current);
     }
     lost.removeAll(current);
-    assertEquals(List.of(), lost);
+    assertEquals(Files.readAllLines(record.resolveSibling("java-removed-api.txt")), lost);
   }
 
   private static void describe(Class<?> type, Set<String> lines) {

@@ -222,11 +222,6 @@ public final class Caches {
     tell(cache, null, Objects.requireNonNull(tag, "tag"), false);
   }
 
-  /** Superseded by {@link #invalidateTagged}. */
-  public void invalidateMarked(String cache, String tag) {
-    invalidateTagged(cache, tag);
-  }
-
   /** Invalidates all entries of the named cache, cluster-wide. */
   public void invalidateAll(String cache) {
     tell(cache, null, null, false);

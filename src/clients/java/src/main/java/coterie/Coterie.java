@@ -164,7 +164,7 @@ public final class Coterie implements AutoCloseable {
     return new Journal(client, name);
   }
 
-  /** Superseded by {@link #journal}. */
+  /** Returns the calls that process one batch of a journal on the calling thread. */
   public Journals journals() {
     return new Journals(client);
   }

@@ -58,11 +58,6 @@ public final class Election {
     }
   }
 
-  /** Superseded by {@link #campaign}. */
-  public Hold stand(String label) throws InterruptedException {
-    return campaign(label);
-  }
-
   /**
    * Joins the election and waits up to {@code wait} to be elected. Returns a {@link Hold} that you
    * close to resign, or empty if the caller was not elected in time. {@code label} describes this
@@ -72,11 +67,6 @@ public final class Election {
    */
   public Optional<Hold> tryCampaign(String label, Duration wait) throws InterruptedException {
     return standing(label, wait, () -> { }).tryAcquire();
-  }
-
-  /** Superseded by {@link #tryCampaign}. */
-  public Optional<Hold> tryStand(String label, Duration wait) throws InterruptedException {
-    return tryCampaign(label, wait);
   }
 
   /** Returns the current leader, or empty if there is none. */

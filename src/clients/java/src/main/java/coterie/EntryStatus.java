@@ -105,11 +105,6 @@ public final class EntryStatus {
     return fields.time("due");
   }
 
-  /** Superseded by {@link #readyAt}. */
-  public Optional<Instant> due() {
-    return readyAt();
-  }
-
   /** Returns when the last delivery started. */
   public Optional<Instant> started() {
     return fields.time("started");

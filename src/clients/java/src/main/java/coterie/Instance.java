@@ -84,9 +84,9 @@ public final class Instance {
   }
 
   /**
-   * Superseded by {@link #ready}. Returns whether the instance is active, without blocking and
-   * regardless of the quorum. Even a passive instance assumes that it is active until it has opened
-   * a session, so call {@link #register} first.
+   * Returns whether the instance is active, without blocking and regardless of the quorum. Even a
+   * passive instance assumes that it is active until it has opened a session, so call
+   * {@link #register} first. A health check should use {@link #ready} instead.
    */
   public boolean active() {
     return client.state() == State.ACTIVE;

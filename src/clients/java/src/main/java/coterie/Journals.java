@@ -15,8 +15,9 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
 
 /**
- * Superseded by {@link Journal}. This form suits a port of Confluence's batch loop, because it
- * processes one batch per call, on the calling thread. This class is thread-safe.
+ * Processes one batch of a journal per call, on the calling thread, which suits a port of
+ * Confluence's batch loop. {@link Journal#process} processes all batches in the background instead.
+ * This class is thread-safe.
  */
 public final class Journals {
   private static final String DEFAULT_CONSUMER = "default";
@@ -27,15 +28,9 @@ public final class Journals {
     this.client = client;
   }
 
-  /** Superseded by {@link Journal#append(String, String)}. */
-  public long enqueue(String journal, String type, String message) {
-    return new Journal(client, journal).append(type, message);
-  }
-
   /**
-   * Superseded by {@link Journal#process}. Passes the journal's next batch to the processor, as the
-   * consumer {@code default}. Returns the number of entries processed. Without entries, it blocks
-   * for one second and returns 0.
+   * Passes the journal's next batch to the processor, as the consumer {@code default}. Returns the
+   * number of entries processed. Without entries, it blocks for one second and returns 0.
    */
   public int processEntries(String journal, int batchSize,
       Function<List<Journal.Entry>, Result> processor) {
@@ -43,10 +38,9 @@ public final class Journals {
   }
 
   /**
-   * Superseded by {@link Journal#process}. Passes the journal's next batch to the processor on the
-   * calling thread, and returns the number of entries processed. The read position is saved under
-   * the name {@code consumer}. If the processor throws, the exception propagates and the batch is
-   * redelivered.
+   * Passes the journal's next batch to the processor on the calling thread, and returns the number
+   * of entries processed. The read position is saved under the name {@code consumer}. If the
+   * processor throws, the exception propagates and the batch is redelivered.
    *
    * @param batchSize the maximum number of entries in the batch
    * @param wait how long to wait for entries before returning 0 without calling the processor
@@ -82,16 +76,15 @@ public final class Journals {
   }
 
   /**
-   * Superseded by {@link Journal#process}. Processes a batch like
-   * {@link #processEntries(String, int, Function)}, and returns the processor's own value. The
-   * result is empty if no entries arrived, or if that value is null.
+   * Processes a batch like {@link #processEntries(String, int, Function)}, and returns the
+   * processor's own value. The result is empty if no entries arrived, or if that value is null.
    */
   public <V> Optional<V> processEntriesAs(String journal, int batchSize,
       Function<List<Journal.Entry>, EntryProcessorResult<V>> processor) {
     return processEntriesAs(journal, DEFAULT_CONSUMER, batchSize, Duration.ofSeconds(1), processor);
   }
 
-  /** Superseded by {@link Journal#process}. This form takes a consumer and a time to wait. */
+  /** Does the same for this consumer, and waits up to {@code wait} for entries. */
   public <V> Optional<V> processEntriesAs(String journal, String consumer, int batchSize,
       Duration wait, Function<List<Journal.Entry>, EntryProcessorResult<V>> processor) {
     var value = new AtomicReference<V>();
@@ -101,26 +94,6 @@ public final class Journals {
       return outcome.result();
     });
     return Optional.ofNullable(value.get());
-  }
-
-  /** Superseded by {@link Journal#waitVisible}. */
-  public boolean waitVisible(String journal, Duration timeout) {
-    return new Journal(client, journal).waitVisible(timeout);
-  }
-
-  /** Superseded by {@link Journal#peek} for the consumer {@code default}. */
-  public List<Journal.Entry> peek(String journal, int limit) {
-    return new Journal(client, journal).peek(DEFAULT_CONSUMER, limit);
-  }
-
-  /** Superseded by {@link Journal#count} for the consumer {@code default}. */
-  public long countEntries(String journal) {
-    return new Journal(client, journal).count(DEFAULT_CONSUMER);
-  }
-
-  /** Superseded by {@link Journal#reset} for the consumer {@code default}. */
-  public void reset(String journal) {
-    new Journal(client, journal).reset(DEFAULT_CONSUMER);
   }
 
   /** A stream of work for one batch. Closing it leaves the position where it is. */

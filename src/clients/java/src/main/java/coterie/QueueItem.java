@@ -68,11 +68,6 @@ public final class QueueItem {
     return with("key", key);
   }
 
-  /** Superseded by {@link #idempotencyKey}. */
-  public QueueItem key(String key) {
-    return idempotencyKey(key);
-  }
-
   /** Sets the entry's group. Entries with the same group are processed one at a time. */
   public QueueItem group(String group) {
     return with("group", group);

@@ -24,19 +24,9 @@ public final class QueueOptions {
     return with("pause_ms", backoff).with("longest_pause_ms", maxBackoff);
   }
 
-  /** Superseded by {@link #backoff}. */
-  public QueueOptions pauses(Duration first, Duration longest) {
-    return backoff(first, longest);
-  }
-
   /** Sets how long the queue remembers idempotency keys (default: 10 minutes). */
   public QueueOptions dedupWindow(Duration span) {
     return with("key_window_ms", span);
-  }
-
-  /** Superseded by {@link #dedupWindow}. */
-  public QueueOptions keyWindow(Duration span) {
-    return dedupWindow(span);
   }
 
   /** Sets the maximum number of entries, including dead letters (default: 1,000,000). */
@@ -44,19 +34,9 @@ public final class QueueOptions {
     return with("most_entries", count);
   }
 
-  /** Superseded by {@link #maxEntries}. */
-  public QueueOptions mostEntries(long count) {
-    return maxEntries(count);
-  }
-
   /** Sets the maximum total size of the entries, including dead letters (default: 1 GiB). */
   public QueueOptions maxBytes(long count) {
     return with("most_bytes", count);
-  }
-
-  /** Superseded by {@link #maxBytes}. */
-  public QueueOptions mostBytes(long count) {
-    return maxBytes(count);
   }
 
   /**

@@ -73,11 +73,6 @@ public final class Result {
     return new Result("again", Map.of("message", shortened(why)));
   }
 
-  /** Superseded by {@link #retry(String)}. */
-  public static Result again(String why) {
-    return retry(why);
-  }
-
   /**
    * Reports a failure, and retries the queue entry or journal batch after the given backoff instead
    * of the default one. {@code why} is the error message.
@@ -86,11 +81,6 @@ public final class Result {
    */
   public static Result retry(String why, Duration backoff) {
     return new Result("again", Map.of("message", shortened(why), "pause_ms", checked(backoff)));
-  }
-
-  /** Superseded by {@link #retry(String, Duration)}. */
-  public static Result again(String why, Duration backoff) {
-    return retry(why, backoff);
   }
 
   /**
@@ -112,11 +102,6 @@ public final class Result {
     return new Result("failed", Map.of("message", shortened(why)));
   }
 
-  /** Superseded by {@link #reject}. */
-  public static Result failed(String why) {
-    return reject(why);
-  }
-
   /**
    * Hands the queue entry, job run or journal batch back to be delivered again, without counting a
    * failed attempt. The exception is a job run whose {@code stop} signal is set: that run ends and
@@ -124,11 +109,6 @@ public final class Result {
    */
   public static Result requeue() {
     return new Result("back", Map.of());
-  }
-
-  /** Superseded by {@link #requeue}. */
-  public static Result back() {
-    return requeue();
   }
 
   /**

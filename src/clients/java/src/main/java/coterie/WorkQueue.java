@@ -101,34 +101,13 @@ public final class WorkQueue {
    *
    * @param length the number of waiting entries, whether they are ready, delayed, or blocked by
    *     another entry of the same group
-   * @param due superseded by {@link #ready}
-   * @param taken superseded by {@link #active}
-   * @param aside superseded by {@link #dead}
+   * @param ready the number of entries that are ready for delivery
+   * @param active the number of entries being processed
+   * @param dead the number of dead letters
    * @param oldest the age of the oldest ready entry
    */
-  public record Info(String name, long length, long due, long taken, long aside, Duration oldest,
+  public record Info(String name, long length, long ready, long active, long dead, Duration oldest,
       Optional<String> warning) {
-    /** Returns the number of entries that are ready for delivery. */
-    public long ready() {
-      return due;
-    }
-
-    /** Returns the number of entries being processed. */
-    public long active() {
-      return taken;
-    }
-
-    /** Returns the number of dead letters. */
-    public long dead() {
-      return aside;
-    }
-
-    @Override
-    public String toString() {
-      return "Info[name=%s, length=%s, ready=%s, active=%s, dead=%s, oldest=%s, warning=%s]"
-          .formatted(name, length, due, taken, aside, oldest, warning);
-    }
-
     static Info of(Json j) {
       return new Info(j.text("name"), j.number("length"), j.number("due"), j.number("taken"),
           j.number("aside"), Duration.ofMillis(j.number("oldest_ms")), j.optionalText("warning"));
@@ -419,11 +398,6 @@ public final class WorkQueue {
    */
   public Stream<Entry> deadLetters() {
     return calls.items(Request.get("aside", name), Entry::of);
-  }
-
-  /** Superseded by {@link #deadLetters}. */
-  public Stream<Entry> aside() {
-    return deadLetters();
   }
 
   /**

@@ -16,8 +16,5 @@
  * dependent stages may block. Concurrent calls can overtake each other. Cancelling a future stops
  * its call, but a write may still take effect. If about 100,000 such calls or 128 MiB are pending,
  * further ones fail with the code {@code limit}.
- *
- * <p>A type or method whose description begins with "Superseded by" is an older form. It keeps
- * working, and has no deprecation annotation because that would fail builds with {@code -Werror}.
  */
 package coterie;
