@@ -44,7 +44,7 @@ QUICK = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
 JAVAC = ["javac", *("-J" + word for word in QUICK), "-encoding", "UTF-8", "-proc:none"]
 PATIENCE = 600
 REPORTING = threading.Lock()
-LAYERS = ["coterie.internal", "coterie.internal.compat", "coterie.internal.transport", "coterie.internal.session", "coterie"]
+LAYERS = ["coterie.internal", "coterie.internal.transport", "coterie.internal.session", "coterie"]
 FRAME = """import coterie.*;
 import java.time.*;
 import java.util.*;

@@ -94,7 +94,7 @@ final class EmbeddingTest extends Fixture {
       assertEquals("indeterminate",
           interrupted(() -> c.values().put("k", "v"), () -> mock.expect("PUT", "values")));
       assertEquals("indeterminate", interrupted(() -> c.queue("q").add("m"), () -> {
-        var add = mock.expect("POST", "queues").first();
+        var add = mock.expect("POST", "queue-batches").first();
         assertEquals("2 1 1 automatic", add.header("Coterie-Sequence"));
       }));
       assertEquals("interrupted", interrupted(

@@ -14,12 +14,11 @@ final class HealthTest {
   }
 
   @Test
-  void conditionsAreTypedAndEmptyWithAnOlderNode() {
+  void conditionsAreTyped() {
     var status = Status.of(json("{'conditions':[{'code':'no_quorum','severity':'critical',"
         + "'subject_type':'node','subjects':['b'],'count':2,'summary':'s','remedy':'r'}]}"));
     assertEquals(List.of(new Status.HealthCondition("no_quorum", Status.Severity.CRITICAL, "node",
         List.of("b"), 2, "s", "r")), status.conditions());
-    assertEquals(List.of(), Status.of(json("{'warnings':['old']}")).conditions());
     assertEquals(List.of("forming"), Member.of(json("{'conditions':['forming']}")).conditions());
     assertEquals(List.of(), Member.of(json("{}")).conditions());
   }

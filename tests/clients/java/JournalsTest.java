@@ -104,7 +104,7 @@ final class JournalsTest extends Fixture {
         "'type':'gap','first':2,'last':6", "'type':'work','ticket':'w.1','entries':[]");
     mock.next().answer("{}");
     var result = mock.next();
-    assertTrue(result.body().contains("back"));
+    assertEquals("requeue", result.json().text("what"));
     result.answer("{}");
     stream.say("'type':'end','error':null").cut();
     assertTrue(done(worker).ended().await(LONG));
@@ -123,17 +123,6 @@ final class JournalsTest extends Fixture {
     mock.next().stream("'type':'ready','ticket':'w.0'",
         "'type':'work','ticket':'w.1','entries':[]");
     eventually(() -> closed.getCount() == 0);
-  }
-
-  @Test
-  void entryThatAnotherClientTookFromTheNodesCursorIsNotSkipped() {
-    var progress = new NodeProgress();
-    var failed = new Journal.Entry(7, null, "", "");
-    for (long id : List.of(3L, 4L, 9L)) {
-      progress.add(List.of(new Journal.Entry(id, null, "", ""), failed), 1);
-    }
-    assertEquals(4L, progress.endOfBatch(3).getAsLong());
-    assertTrue(progress.endOfBatch(2).isEmpty() && progress.endOfBatch(7).isEmpty());
   }
 
   private static void pollJournal(Coterie client, String name) {

@@ -133,8 +133,6 @@ final class ManagedTest extends Kit {
         () -> Coterie.node().set("seeds", new String[] {"127.0.0.1"}).start());
     failsWith("no_node", "set COTERIE_BIN",
         () -> Coterie.node().start(with("COTERIE_BIN", FOLDER.resolve("absent").toString())));
-    failsWith("no_node", "0.5.0 or later", () -> Coterie.node().start(script(
-        "echo \"coterie: coterie has no command 'attach': see coterie --help\" >&2; exit 2")));
     failsWith("no_node", "status 3: attach --timeout 61500ms", () -> Coterie.node()
         .startTimeout(Duration.ofMillis(61_500)).start(script("printf %s \"$*\" >&2; exit 3")));
     var silent = script("cat >/dev/null");

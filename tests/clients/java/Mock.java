@@ -220,7 +220,7 @@ final class Mock implements AutoCloseable {
     var target = request.head().split(" ")[1];
     var route = target.split("\\?")[0];
     if (request.isBatch() && batchGate == null) {
-      request.refuse(404, "not_found", "no", "there is no such route");
+      request.respond(403, "", "a proxy refuses batches");
     } else if (request.isBatch() && request.body().isEmpty()) {
       request.answer("");
       probes.incrementAndGet();

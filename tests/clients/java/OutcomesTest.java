@@ -5,12 +5,9 @@ import static support.Waiting.eventually;
 
 import coterie.internal.Problem;
 import coterie.internal.Promise;
-import coterie.internal.compat.NotBefore;
 import coterie.internal.transport.Request;
+import coterie.internal.transport.Response;
 import java.time.Duration;
-import java.time.Instant;
-import java.util.List;
-import java.util.Map;
 import java.util.concurrent.Semaphore;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -48,17 +45,11 @@ final class OutcomesTest extends Fixture {
   @Test
   void writeThatLeavesJustBeforeItsClientClosesIsIndeterminate() throws Exception {
     var transport = client(plain).transport();
-    var entries = List.of(Map.<String, Object>of(NotBefore.FIELD, Instant.EPOCH));
-    var write = NotBefore.send(transport.loop(), transport.fallbacks(), entries, sent -> {
-      var step = transport.send(put("k", 1));
-      try {
-        mock.next();
-      } catch (InterruptedException e) {
-        throw new AssertionError(e);
-      }
-      plain.close();
-      return step;
-    });
+    var step = transport.send(put("k", 1));
+    mock.next();
+    plain.close();
+    Promise<Response> write = transport.loop().promiseAfter(step);
+    write.follow(step, write::settle);
     fails("indeterminate", () -> Calls.join(write));
     fails("client_closed", () -> Calls.join(client(plain).calls().sendUnless("x", put())));
   }

@@ -54,7 +54,7 @@ final class QueuesTest extends Fixture {
   @Test
   void invalidOptionsAndFiltersAreRefused() {
     var cut = new QueueOptions().backoff(Duration.ofDays(1), Duration.ofHours(1));
-    fails("bad_argument", () -> mockQueue.configure(cut));
+    fails("bad_argument", () -> a.queue("invalid").configure(cut));
     var past = new QueueItem("m").notBefore(Instant.MIN);
     assertThrows(IllegalArgumentException.class, () -> past.notBefore(Instant.MAX));
     // A missing condition must not select the whole queue.
@@ -130,15 +130,11 @@ final class QueuesTest extends Fixture {
   }
 
   @Test
-  void textAndASharedTraceContextNeedNoNewFields() throws Exception {
-    var item = QueueItem.ofBytes(new byte[] {'m'}).traceparent(TRACE);
-    for (int i = 0; i < 2; i++) {
-      beside(() -> mockQueue.add(item));
-      var add = mock.next();
-      assertEquals(TRACE, add.header("Traceparent"));
-      assertEquals(List.of(Map.of("message", "m")), add.json().list("entries"));
-      add.answer("{'ids':[1]}");
-    }
+  void bytesThatAreTextAreSentAsText() throws Exception {
+    beside(() -> mockQueue.add(QueueItem.ofBytes(new byte[] {'m'}).traceparent(TRACE)));
+    var add = mock.next();
+    assertEquals(List.of(Map.of("message", "m", "traceparent", TRACE)), add.json().list("entries"));
+    add.answer("{'ids':[1]}");
   }
 
   @Test

@@ -196,14 +196,14 @@ final class ServicesTest extends Fixture {
   }
 
   @Test
-  void memberWatchRestartsWithASnapshotAndNamesItsVersion() throws Exception {
+  void memberWatchRestartsWithASnapshotUntilItIsRefused() throws Exception {
     var seen = new LinkedBlockingQueue<MemberEvent>();
     var watch = beside(() -> plain.watchMembers().listen(seen::add));
     var empty = "'type':'members','items':[]";
     mock.next().stream(empty, "'type':'member','change':'new','member':{'role':'voter','lag':3,"
         + "'broken_links':[{'to':'b','tcp':true,'one_way':true,'text':'t'}]}").cut();
     mock.next().stream(empty).cut();
-    mock.next().refuse(400, "bad_argument", "no", "unknown parameter or field watch");
+    mock.next().refuse(403, "not_allowed", "no", "permission denied");
     var snapshot = next(seen);
     var change = next(seen);
     assertEquals(MemberEvent.Kind.UPDATED, change.kind());
@@ -213,7 +213,7 @@ final class ServicesTest extends Fixture {
         change.member().brokenLinks().get(0));
     assertEquals(snapshot, next(seen));
     eventually(() -> done(watch).failure().isPresent());
-    assertTrue(done(watch).failure().get().getMessage().contains("upgrade all nodes to 0.5.0"));
+    assertEquals("not_allowed", done(watch).failure().get().code());
   }
 
   @Test

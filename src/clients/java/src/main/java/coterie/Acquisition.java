@@ -75,7 +75,7 @@ record Acquisition(Client client, String name, LockOptions options, Request requ
       var holding = new Holding(client, requestBound, lock.remaining(), onAccepted);
       hold = wait.await(holding.start(), holding::cancel);
     }
-    // A wait that began before the cluster supported sessions continues in a session.
+    // A wait that began without sessions continues in a session once they are available.
     return hold != null ? hold
         : new Acquisition(client, name, options, requestBound, lock.remaining(), onAccepted)
             .request(wait);

@@ -105,8 +105,8 @@ public final class CacheSettings {
   /**
    * Invalidates a key whenever the key of that name in the key-value store is written, removed or
    * expires. The cache's keys must start with this prefix. Without a quorum, the cache is bypassed
-   * after {@link #maxStaleness}. This has no effect with sessions disabled or at a node before
-   * 0.6.0, so also set {@link #expireAfterWrite}.
+   * after {@link #maxStaleness}. This has no effect with sessions disabled or at a gossip-only
+   * node, so also set {@link #expireAfterWrite}.
    */
   public CacheSettings followPrefix(String keyPrefix) {
     if (Request.utf8(keyPrefix).length > 255) {
@@ -158,8 +158,8 @@ public final class CacheSettings {
 
   /**
    * Sets how long the cache may serve values after it loses contact with the cluster. The minimum
-   * is 500 ms. The default is 2 s, and larger values count as 2 s. With sessions disabled or nodes
-   * before 0.4.0, a silent node is only detected after 15 s.
+   * is 500 ms. The default is 2 s, and larger values count as 2 s. With sessions disabled or at a
+   * gossip-only node, a silent node is only detected after 15 s.
    */
   public CacheSettings maxStaleness(Duration span) {
     if (span.compareTo(Duration.ofMillis(500)) < 0) {

@@ -1,8 +1,6 @@
 package coterie;
 
 import coterie.internal.Promise;
-import coterie.internal.compat.Feature;
-import coterie.internal.compat.OlderNodes;
 import coterie.internal.transport.Request;
 import java.time.Duration;
 import java.util.Map;
@@ -204,8 +202,8 @@ public final class Caches {
 
   /**
    * Invalidates a key and blocks until all live nodes and the caches of their clients have applied
-   * the invalidation. Watches, and clients that have sessions disabled or predate 0.4.0, may apply
-   * it slightly later.
+   * the invalidation. Watches, and clients that have sessions disabled or use a gossip-only node,
+   * may apply it slightly later.
    *
    * @throws CoterieException with the code {@code no_quorum} if none of the client's nodes has a
    *     quorum before the timeout
@@ -261,9 +259,11 @@ public final class Caches {
 
   /** Sends a value to the other caches, or invalidates its key if they cannot receive it. */
   void sendCopy(String cache, String key, int schemaVersion, byte[] value, boolean wait) {
-    if (value.length > MAX_COPY_BYTES || !Request.fitsInQuery(key)
-        || !sendWithSchema(request("PUT", cache, key, wait).body(value), schemaVersion)) {
+    if (value.length > MAX_COPY_BYTES || !Request.fitsInQuery(key)) {
       sendInvalidation(cache, key, null, schemaVersion, wait);
+    } else {
+      client.calls()
+          .call(request("PUT", cache, key, wait).option("schema", schemaVersion).body(value));
     }
   }
 
@@ -271,24 +271,8 @@ public final class Caches {
   private void sendInvalidation(String cache, String key, String mark, Integer schemaVersion,
       boolean wait) {
     var sentKey = key != null && Request.fitsInQuery(key) ? key : null;
-    Supplier<Request> removal = () -> request("DELETE", cache, sentKey, wait).option("mark", mark);
-    if (schemaVersion == null || !sendWithSchema(removal.get(), schemaVersion)) {
-      client.calls().call(removal.get());
-    }
-  }
-
-  /** Returns false if the node does not support copies. */
-  private boolean sendWithSchema(Request request, int schemaVersion) {
-    var fallbacks = client.transport().fallbacks();
-    if (fallbacks.isMissing(Feature.CACHE_COPIES)) {
-      return false;
-    }
-    request.option("schema", schemaVersion).requiring("copies", OlderNodes.INSTANCES_VERSION);
-    if (client.calls().callIfSupported(request) != null) {
-      return true;
-    }
-    fallbacks.markMissing(Feature.CACHE_COPIES);
-    return false;
+    client.calls().call(request("DELETE", cache, sentKey, wait).option("mark", mark)
+        .option("schema", schemaVersion));
   }
 
   private Request request(String method, String cache, String key, boolean wait) {

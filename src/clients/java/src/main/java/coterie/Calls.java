@@ -6,7 +6,6 @@ import coterie.internal.Json;
 import coterie.internal.Loop;
 import coterie.internal.Problem;
 import coterie.internal.Promise;
-import coterie.internal.compat.OlderNodes;
 import coterie.internal.session.Sessions;
 import coterie.internal.transport.Request;
 import coterie.internal.transport.Response;
@@ -18,7 +17,6 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.function.Function;
-import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 
@@ -146,19 +144,10 @@ final class Calls {
 
   /** Sends the request. The response is null if the node refuses with that code. */
   Promise<Response> sendUnless(String code, Request request) {
-    return sendUnless(error -> error.is(code), request);
-  }
-
-  /** Returns null if the node is too old for the feature that the request requires. */
-  Response callIfSupported(Request request) {
-    return await(() -> sendUnless(OlderNodes::isUnsupported, request));
-  }
-
-  private Promise<Response> sendUnless(Predicate<Problem> isExpected, Request request) {
     var call = send(request);
     Promise<Response> result = loop.promiseAfter(call);
     result.follow(call, (response, error) ->
-        result.settle(response, error != null && isExpected.test(error) ? null : error));
+        result.settle(response, error != null && error.is(code) ? null : error));
     return result;
   }
 

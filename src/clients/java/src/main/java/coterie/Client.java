@@ -18,7 +18,6 @@ import java.util.Collections;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -41,7 +40,6 @@ final class Client {
   private final Producer producer;
   private final Set<Part> parts = new HashSet<>();
   private final Set<CursorTurn.Cursor> claimedCursors = new HashSet<>();
-  private final Map<CursorTurn.Cursor, NodeProgress> nodeProgress = new ConcurrentHashMap<>();
   private final Map<CursorTurn.Cursor, Long> cursorPositions = new LruMap<>(1000);
   /** The cursors whose rewind is over, or null unless they belong to a data directory. */
   private volatile Set<CursorTurn.Cursor> rewound;
@@ -263,23 +261,7 @@ final class Client {
     var request = Request.get("journals", journal).option("after", after).option("limit", limit);
     long last = visible.getOrDefault(journal, 0L);
     // A node may need a quorum to catch up.
-    return last == 0 ? request : request.optional("visible", last).in(Lane.READ);
-  }
-
-  /** Returns the modifiable records of the cursors for which a node's cursor has stood in. */
-  Map<CursorTurn.Cursor, NodeProgress> nodeProgress() {
-    return nodeProgress;
-  }
-
-  /**
-   * Notes that a consumer uses its node's cursor, and returns the record for its batches. That is
-   * empty unless the consumer will change to its instance's cursor once the cluster supports it.
-   */
-  Optional<NodeProgress> useNodeCursor(CursorTurn.Cursor cursor) {
-    if (!options.named() || !options.enabled()) {
-      return Optional.empty();
-    }
-    return Optional.of(nodeProgress.computeIfAbsent(cursor, first -> new NodeProgress()));
+    return last == 0 ? request : request.option("visible", last).in(Lane.READ);
   }
 
   synchronized <T> List<T> parts(Class<T> type) {

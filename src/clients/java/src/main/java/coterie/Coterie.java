@@ -6,7 +6,6 @@ import coterie.internal.Json;
 import coterie.internal.Log;
 import coterie.internal.Loop;
 import coterie.internal.Problem;
-import coterie.internal.compat.OlderNodes;
 import coterie.internal.session.SessionOptions;
 import coterie.internal.transport.Address;
 import coterie.internal.transport.Discovery;
@@ -238,7 +237,7 @@ public final class Coterie implements AutoCloseable {
    * declares its plugins in the setting {@code plugin} of its managed node.
    */
   public Plugins plugins() {
-    var request = Request.get("plugins").requiring("plugin sets", OlderNodes.INSTANCES_VERSION)
+    var request = Request.get("plugins")
         .at(client.hasManagedNode() ? client.transport().nodes().get(0) : null);
     return Plugins.of(client.calls().json(request));
   }
@@ -260,8 +259,7 @@ public final class Coterie implements AutoCloseable {
 
   /**
    * Returns a watch that reports a snapshot of the members and then every change. It prefers a node
-   * with a quorum but needs none, and reports a new snapshot whenever it reconnects. It fails with
-   * the code {@code unavailable} at a node before 0.5.0.
+   * with a quorum but needs none, and reports a new snapshot whenever it reconnects.
    */
   public Watch<MemberEvent> watchMembers() {
     return new Watch<>(client, MemberSource::new);

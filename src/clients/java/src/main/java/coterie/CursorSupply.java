@@ -40,11 +40,6 @@ final class CursorSupply extends SessionSupply implements WorkItem.Origin {
   }
 
   @Override
-  void onFallback() {
-    worker.client().useNodeCursor(cursor);
-  }
-
-  @Override
   void detach() {
     if (turn != null) {
       turn.cancel();

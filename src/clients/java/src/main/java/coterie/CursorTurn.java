@@ -13,7 +13,6 @@ import coterie.internal.transport.Response;
 import coterie.internal.transport.Transport;
 import java.time.Duration;
 import java.util.Map;
-import java.util.OptionalLong;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BiConsumer;
@@ -161,21 +160,13 @@ final class CursorTurn implements Session.Participant, Feed.Reader {
   private void onTaken(Json taken) {
     client.onCursorState(cursor, taken);
     position = taken.number("position");
-    if (position == 0 && client.nodeProgress().containsKey(cursor)) {
-      // A new cursor of 0.4.0 starts at 0, but the node's cursor has already reported any gap.
-      position = taken.number("trimmed");
-    }
     if (limit == 0 || callback == null) {
       offer(Json.of(Map.of()));
     } else if (taken.number("trimmed") > position) {
       offerGap(taken.number("trimmed"));
     } else {
-      readPage();
+      transport.fetch(client.journalPage(cursor.journal(), position, limit), this::onPage);
     }
-  }
-
-  private void readPage() {
-    transport.fetch(client.journalPage(cursor.journal(), position, limit), this::onPage);
   }
 
   private void onPage(Json page, Problem error) {
@@ -188,18 +179,9 @@ final class CursorTurn implements Session.Participant, Feed.Reader {
       release(position, (response, failure) -> awaitEntries());
     } else if (page.flag("gap") && ids.get(0) - 1 > position) {
       offerGap(ids.get(0) - 1);
-    } else if (skipIfProcessedAtNode(ids.get(0))) {
-      readPage();
     } else {
       offer(Json.of(Map.of("entries", page.list("items"), "more", page.has("next"))));
     }
-  }
-
-  private boolean skipIfProcessedAtNode(long id) {
-    var progress = client.nodeProgress().get(cursor);
-    var end = progress == null ? OptionalLong.empty() : progress.endOfBatch(id);
-    end.ifPresentOrElse(last -> position = last, () -> client.nodeProgress().remove(cursor));
-    return end.isPresent();
   }
 
   private void offerGap(long last) {

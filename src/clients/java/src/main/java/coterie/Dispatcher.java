@@ -3,7 +3,6 @@ package coterie;
 import coterie.internal.Json;
 import coterie.internal.Log;
 import coterie.internal.Problem;
-import coterie.internal.compat.OlderNodes;
 import coterie.internal.session.Session;
 import coterie.internal.session.Write;
 import coterie.internal.transport.Failure;
@@ -106,7 +105,7 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
   @Override
   public void onPoll(Json response) {
     var work = response.objects("work", Function.identity());
-    work.stream().filter(line -> !OlderNodes.isOverdueEntryNotice(line)).forEach(this::receive);
+    work.forEach(this::receive);
     tickets = response.list("tickets");
     overdue.retainAll(tickets);
     updateSlots();
@@ -152,7 +151,7 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
     if (deliveries.putIfAbsent(item.ticket(), item) != null) {
       return;
     }
-    if (session.hasLevel8() && line.has("run") && line.text("runner").isEmpty()) {
+    if (line.has("run") && line.text("runner").isEmpty()) {
       // A notice has the ticket of its run, with the highest bit set.
       long number = Long.parseUnsignedLong(line.text("ticket").substring("0.".length()));
       overdue.add("0." + (number & Long.MAX_VALUE));
@@ -182,7 +181,7 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
       item.report(Result.requeue(), () -> { });
     } else if (worker.isEmpty() || isLimited && hungRuns() >= runSlots) {
       // The leader would refill a hung slot that the pending changes have yet to report.
-      if (isLimited && changing && session.hasLevel8()) {
+      if (isLimited && changing) {
         unassigned.add(item);
       } else {
         item.report(Result.requeue(), () -> { });
@@ -203,7 +202,7 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
       long earlier = member.worker.occupants().filter(item -> item.origin() != this).count();
       return new Offer(Math.max(0, member.worker.concurrency() - earlier), 0);
     }
-    return new Offer(1, runSlots != null && session.hasLevel8() ? hungRuns() : 0);
+    return new Offer(1, runSlots != null ? hungRuns() : 0);
   }
 
   /** Returns the runs that occupy the client's slots, from this and earlier sessions. */

@@ -94,7 +94,7 @@ public final class EntryStatus {
 
   /**
    * Returns the last ten unsuccessful deliveries, oldest first. It is empty in the lists of
-   * {@link WorkQueue#entries}, and with nodes before 0.5.0.
+   * {@link WorkQueue#entries}.
    */
   public List<EntryAttempt> history() {
     return fields.objects("history", EntryAttempt::of);

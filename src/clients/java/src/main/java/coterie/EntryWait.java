@@ -55,7 +55,7 @@ final class EntryWait {
     var remaining = remaining();
     var poll = remaining.compareTo(LONGEST_POLL) < 0 ? remaining : LONGEST_POLL;
     var margin = transport.timeout().compareTo(MARGIN) < 0 ? transport.timeout() : MARGIN;
-    return Request.get("entry", queue).requiring("waiting for queue entries").option("id", id)
+    return Request.get("entry", queue).option("id", id)
         .option("wait_ms", poll).taking(poll).within(remaining.plus(margin)).followingState();
   }
 

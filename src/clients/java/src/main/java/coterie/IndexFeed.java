@@ -4,7 +4,6 @@ import coterie.internal.Context;
 import coterie.internal.Json;
 import coterie.internal.Problem;
 import coterie.internal.Threads;
-import coterie.internal.compat.OlderNodes;
 import coterie.internal.transport.Request;
 import java.time.Duration;
 import java.util.List;
@@ -18,7 +17,6 @@ import java.util.function.BooleanSupplier;
  * closed. Create it with {@link Journal#indexFeed}. This class is thread-safe.
  */
 public final class IndexFeed implements AutoCloseable {
-  private static final String FEATURE = "index feeds";
   /** This bounds the time that a frozen node can cost. */
   private static final Duration POLL = Duration.ofSeconds(5);
   private static final long MIN_BACKOFF = TimeUnit.SECONDS.toNanos(1);
@@ -60,7 +58,7 @@ public final class IndexFeed implements AutoCloseable {
   private Thread runner;
   /** Whether the node has found no gap after the position. */
   private boolean isVerified;
-  /** This names the cluster of that node, or is 0 for a node before 1.0.0. */
+  /** This names the cluster of that node. */
   private long history;
   /** The number of calls of rebuild(), and how many of them a finished rebuild covers. */
   private long requested;
@@ -160,13 +158,10 @@ public final class IndexFeed implements AutoCloseable {
     var cursor = new Journal(client, journal).currentCursor(timeout).orElse(null);
     if (cursor == null) {
       return false;
-    } else if (!cursor.has("last")) {
-      throw Errors.of(OlderNodes.unsupported(FEATURE, OlderNodes.INDEX_FEEDS_VERSION, null));
     }
-    long expected = historyOf(cursor);
     synchronized (lock) {
       while (!stop.isSet()) {
-        if (isVerified && (history == expected || history == 0 || expected == 0)
+        if (isVerified && history == cursor.number("history")
             && served == requested && progress.position() >= cursor.number("last")) {
           return true;
         } else if (deadline - System.nanoTime() <= 0) {
@@ -252,10 +247,6 @@ public final class IndexFeed implements AutoCloseable {
     }
   }
 
-  private static long historyOf(Json response) {
-    return response.has("history") ? response.number("history") : 0;
-  }
-
   private void add(Json step) throws Problem {
     List<Journal.Entry> entries = step.objects("items", Journal.Entry::of);
     long after = step.number("after");
@@ -271,7 +262,7 @@ public final class IndexFeed implements AutoCloseable {
     wasRebuilt = false;
     update(() -> {
       isVerified = true;
-      history = historyOf(step);
+      history = step.number("history");
       var state = behind > 0 ? State.CATCHING_UP : State.CURRENT;
       // A replay may have negative positions.
       progress = new Progress(state, Math.max(after, -after - 1), behind, Optional.empty());
@@ -316,7 +307,7 @@ public final class IndexFeed implements AutoCloseable {
   /** Returns null if the feed has to stop or to rebuild instead. */
   private Json nextStep(Long after, long seen) throws Problem {
     var request = Request.get("index-feeds", journal).option("after", after)
-        .option("limit", batchSize).requiring(FEATURE, OlderNodes.INDEX_FEEDS_VERSION);
+        .option("limit", batchSize);
     if (after != null && progress().state() == State.CURRENT) {
       request.option("wait_ms", POLL).taking(POLL).followingState();
     }

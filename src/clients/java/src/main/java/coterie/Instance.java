@@ -1,7 +1,6 @@
 package coterie;
 
 import coterie.internal.Problem;
-import coterie.internal.compat.OlderNodes;
 import coterie.internal.transport.Request;
 import java.time.Duration;
 import java.util.Map;
@@ -65,7 +64,7 @@ public final class Instance {
    * {@link Coterie.Builder#startInBackground}, it also returns without a quorum.
    *
    * @throws CoterieException with the code {@code not_found} if sessions are disabled, or
-   *     {@code unavailable} if the cluster does not support them yet
+   *     {@code unavailable} at a gossip-only node
    */
   public void register() {
     if (client.startup().isAlone()) {
@@ -77,8 +76,7 @@ public final class Instance {
 
   private void registerNow() {
     if (client.awaitSession() == null) {
-      throw Errors.of(
-          OlderNodes.needsSessions("registering an instance", client.options().enabled()));
+      throw Errors.of(client.sessions().missingFor("registering an instance"));
     }
     presence.start();
   }

@@ -3,7 +3,6 @@ package coterie;
 import coterie.internal.Json;
 import coterie.internal.Problem;
 import coterie.internal.Promise;
-import coterie.internal.compat.OlderNodes;
 import coterie.internal.session.Session;
 import coterie.internal.transport.Failure;
 import coterie.internal.transport.Response;
@@ -47,42 +46,38 @@ final class InstanceCursor {
     }
     Optional<Long> position;
     try {
-      position = readInSession(client, cursor, true);
+      position = readInSession(client, cursor);
     } catch (CoterieException e) {
       if (!e.code().equals("no_quorum")) {
         throw e;
       }
-      position = readReplica(client, cursor).or(() -> readInSession(client, cursor, false));
+      position = Optional.of(readReplica(client, cursor));
     }
     return position.map(
         after -> client.calls().json(client.journalPage(cursor.journal(), after, limit)));
   }
 
-  private static Optional<Long> readInSession(Client client, CursorTurn.Cursor cursor,
-      boolean failsFast) {
-    var session = await(client, client.openSession(), failsFast);
+  private static Optional<Long> readInSession(Client client, CursorTurn.Cursor cursor) {
+    var session = awaitWithQuorum(client, client.openSession());
     if (session == null) {
       return Optional.empty();
     }
     var reader = new InstanceCursor(client, cursor, session);
-    var state = reader.inSession(() -> await(client,
-        client.calls().send(reader.session.sign(cursor.request(client, "GET"))), failsFast).json());
+    var state = reader.inSession(() -> awaitWithQuorum(client,
+        client.calls().send(reader.session.sign(cursor.request(client, "GET")))).json());
     client.onCursorState(cursor, state);
     return Optional.of(state.number("position"));
   }
 
-  /** Returns empty if the node is too old to read a cursor without a quorum. */
-  private static Optional<Long> readReplica(Client client, CursorTurn.Cursor cursor) {
+  private static long readReplica(Client client, CursorTurn.Cursor cursor) {
     var request = client.cursorRequest("GET", "instance-cursors", cursor)
-        .option("instance", client.options().qualifiedName())
-        .requiring("reading a cursor without a quorum", OlderNodes.INSTANCES_VERSION);
+        .option("instance", client.options().qualifiedName());
     // The replica may lag behind what this client has already seen.
-    return Optional.ofNullable(client.calls().callIfSupported(request))
-        .map(response -> client.onCursorState(cursor, response.json()));
+    return client.onCursorState(cursor, client.calls().json(request));
   }
 
-  private static <T> T await(Client client, Promise<T> step, boolean failsFast) {
-    return client.calls().await(failsFast ? client.transport().abortWithoutQuorum(step) : step);
+  private static <T> T awaitWithQuorum(Client client, Promise<T> step) {
+    return client.calls().await(client.transport().abortWithoutQuorum(step));
   }
 
   void reset() {

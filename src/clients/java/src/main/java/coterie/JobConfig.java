@@ -125,8 +125,8 @@ public final class JobConfig {
    * {@code Duration} as a {@code Long} of milliseconds, and an {@code Instant} as an ISO 8601
    * string. The {@code withParameter} methods accept only types that arrive unchanged.
    *
-   * <p>Runners in other languages, and Java clients before 0.6.0, receive a map or a nested list as
-   * JSON text. The additional parameter {@code coterie.json} lists the names of those parameters.
+   * <p>Runners in other languages receive a map or a nested list as JSON text. The additional
+   * parameter {@code coterie.json} lists the names of those parameters.
    *
    * @throws IllegalArgumentException if a value is null or has another type
    */

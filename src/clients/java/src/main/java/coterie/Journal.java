@@ -104,7 +104,7 @@ public final class Journal {
     }
     var entries = items.stream()
         .map(item -> Map.of("type", item.type(), "message", item.message())).toList();
-    var request = new Request("POST", "journals", name).option("batch", true)
+    var request = new Request("POST", "journal-batches", name)
         .key(idempotencyKey == null ? UUID.randomUUID().toString() : idempotencyKey)
         .json(Map.of("entries", entries));
     return calls.json(WriteOptions.guarded(request, guard).exactlyOnce()).numbers("ids");
@@ -125,8 +125,8 @@ public final class Journal {
    * call. Returns false if the timeout elapses first, e.g. because there is no quorum.
    *
    * <p>This client's later reads see those entries even after a failover: another node catches up
-   * first, or the read fails with {@code no_quorum}. This needs nodes of 0.6.0 or later, and holds
-   * for the 10,000 journals that the client has used most recently.
+   * first, or the read fails with {@code no_quorum}. This holds for the 10,000 journals that the
+   * client has used most recently.
    */
   public boolean waitVisible(Duration timeout) {
     return currentCursor(timeout).isPresent();
@@ -186,11 +186,8 @@ public final class Journal {
           }
           var entries = line.objects("entries", Entry::of);
           var result = processor.handle(entries).forBatch(entries);
-          int count = countDone(entries, result);
-          // Only the batches of a node's cursor have tickets.
-          if (line.has("ticket")) {
-            client.useNodeCursor(cursor).ifPresent(progress -> progress.add(entries, count));
-          }
+          // This throws if the result names an entry of another batch.
+          countDone(entries, result);
           return result;
         });
   }
@@ -201,7 +198,6 @@ public final class Journal {
    * <p>The index stores its own position, so the feed uses no cursor. It calls
    * {@link IndexFeed.Index#rebuild} if there is no index, or if entries after its position have
    * expired or were lost in a restore. Always change your own data before you append its entry.
-   * This needs nodes of 0.6.0 or later.
    */
   public IndexFeed indexFeed(IndexFeed.Index index) {
     return indexFeed(100, index);

@@ -54,7 +54,6 @@ public final class Journals {
     if (cursor.isPresent()) {
       return cursor.get().process(batchSize, wait, processor);
     }
-    var progress = client.useNodeCursor(new CursorTurn.Cursor(journal, consumer));
     var turn = new Turn(client, request);
     try {
       var line = turn.take(wait);
@@ -67,7 +66,6 @@ public final class Journals {
       var entries = line.objects("entries", Journal.Entry::of);
       var result = processor.apply(entries).forBatch(entries);
       int count = Journal.countDone(entries, result);
-      progress.ifPresent(batches -> batches.add(entries, count));
       turn.tell(result, line.text("ticket"));
       return count;
     } finally {

@@ -28,7 +28,7 @@ final class LocalHistory {
 
   void addFinished(String job, Instant scheduled, Duration took, Result result) {
     var outcome = result.is("done") ? "success"
-        : result.is("lost") || result.is("back") ? "lost" : "failed";
+        : result.is("lost") || result.is("requeue") ? "lost" : "failed";
     add(job, scheduled, Map.of("outcome", outcome, "started", Instant.now().minus(took),
         "took_ms", took.toMillis(), "message", Utf8.cut(result.message(), MAX_MESSAGE_BYTES)));
   }

@@ -5,7 +5,6 @@ import coterie.internal.Log;
 import coterie.internal.Loop;
 import coterie.internal.Problem;
 import coterie.internal.Threads;
-import coterie.internal.compat.OlderNodes;
 import coterie.internal.transport.Request;
 import coterie.internal.transport.Transport;
 import java.time.Duration;
@@ -218,15 +217,14 @@ final class LocalJob implements Worker.Supply, WorkItem.Origin {
     }
     var query = new HashMap<>(job.schedule());
     query.putAll(Map.of("from", from, "count", PAGE));
-    var request = new Request("POST", "schedule").requiring("local jobs with this schedule");
+    var request = new Request("POST", "schedule");
     transport.fetch(request.json(query).repeatable(), (body, error) -> {
       if (error == null) {
         if (!hasTimes) {
           transport.threads().execute(() -> Log.nodeWarning("the local job " + job.id(), body));
         }
         onTimes(body.texts("times").stream().map(Instant::parse).toList(), replaces);
-      } else if (!worker.isReady() || !hasTimes
-          && (error.document().text("repeat").equals("no") || OlderNodes.isUnsupported(error))) {
+      } else if (!worker.isReady() || !hasTimes && error.document().text("repeat").equals("no")) {
         worker.onFailed(error);
       } else if (!stopped) {
         transport.loop().reporter()

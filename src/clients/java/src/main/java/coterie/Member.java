@@ -51,7 +51,7 @@ public record Member(String name, String id, String address, String state, Strin
 
   /**
    * Returns the number of committed log entries that the member lacks. It is unknown in the changes
-   * of a watch, and with nodes before 0.5.0.
+   * of a watch.
    */
   public OptionalLong lag() {
     var fields = Extensions.of(this);
@@ -66,7 +66,7 @@ public record Member(String name, String id, String address, String state, Strin
 
   /**
    * Returns the codes of the health conditions that name this member, except for notices. The list
-   * is empty in the changes of a watch, and with nodes before 0.6.0.
+   * is empty in the changes of a watch.
    */
   public List<String> conditions() {
     return Extensions.of(this).texts("conditions");

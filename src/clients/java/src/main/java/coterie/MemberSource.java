@@ -10,8 +10,7 @@ import java.util.function.Consumer;
 final class MemberSource implements Source<MemberEvent> {
   @Override
   public Request request() {
-    return Request.get("members").option("watch", true).requiring("watching members", "0.5.0")
-        .followingState();
+    return Request.get("members").option("watch", true).followingState();
   }
 
   @Override

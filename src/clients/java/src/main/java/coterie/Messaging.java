@@ -52,8 +52,8 @@ public final class Messaging {
 
   /**
    * Calls the listener for each message on the channel, except those that this client publishes.
-   * With sessions disabled or on a node before 0.4.0, all messages published through the listener's
-   * node are skipped instead. To receive all messages, use {@link #watch}.
+   * With sessions disabled, all messages published through the listener's node are skipped instead.
+   * To receive all messages, use {@link #watch}.
    *
    * @throws CoterieException with the code {@code exists} if this listener is already registered
    *     for the channel

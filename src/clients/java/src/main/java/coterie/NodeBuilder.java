@@ -95,8 +95,7 @@ public final class NodeBuilder {
    * It then returns what {@link Coterie.Builder#connect} returns for that address alone.
    *
    * @throws CoterieException with the node's code and message if the node cannot start, or with the
-   *     code {@code no_node} if the system is not Linux, or the program is missing or older than
-   *     0.5.0
+   *     code {@code no_node} if the system is not Linux, or the program is missing
    * @throws IllegalArgumentException if an option of the client is malformed
    */
   public Coterie start() {

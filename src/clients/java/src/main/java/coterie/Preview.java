@@ -73,7 +73,7 @@ final class Preview {
     }
   }
 
-  /** Starts the preview, because the token or the cluster does not allow a session. */
+  /** Starts the preview, because the token or the node does not allow a session. */
   void onSessionRefused() {
     cannotRegister = true;
     client.readiness().setPreviewed(null);
@@ -138,8 +138,7 @@ final class Preview {
       if (hasEnded) {
         return;
       }
-      if (error != null && !asksStatus && (error.is("not_allowed")
-          || cannotRegister && (error.is("not_found") || error.is("other_method")))) {
+      if (error != null && !asksStatus && error.is("not_allowed")) {
         asksStatus = true;
         update();
       } else if (error != null || asksStatus && !body.flag("quorum")) {

@@ -3,8 +3,6 @@ package coterie;
 import coterie.internal.Json;
 import coterie.internal.Problem;
 import coterie.internal.Promise;
-import coterie.internal.compat.NotBefore;
-import coterie.internal.compat.OlderNodes;
 import coterie.internal.session.Sessions;
 import coterie.internal.transport.Failure;
 import coterie.internal.transport.Request;
@@ -55,30 +53,13 @@ final class Producer {
   }
 
   private static Request request(String queue, List<Map<String, Object>> entries) {
-    var request = new Request("POST", "queues", queue).option("batch", true).exactlyOnce()
-        .key(UUID.randomUUID().toString()).automaticKey(!anyHas(entries, "key"));
-    var sent = entries;
-    // Nodes before 0.4.0 ignore the header, but refuse the field.
-    if (entries.get(0).get("traceparent") instanceof String shared
-        && entries.stream().allMatch(entry -> shared.equals(entry.get("traceparent")))) {
-      request.header("Traceparent", shared);
-      sent = entries.stream().<Map<String, Object>>map(HashMap::new).toList();
-      sent.forEach(entry -> entry.remove("traceparent"));
-    }
-    for (var field : List.of("binary", "handler_timeout_ms", "traceparent")) {
-      if (anyHas(sent, field)) {
-        request.requiring("'" + field + "' on a queue entry");
-        break;
-      }
-    }
-    if (anyHas(sent, "attempts")) {
-      request.requiring("'attempts' on a queue entry", OlderNodes.INSTANCES_VERSION);
-    }
-    return request.json(Map.of("entries", sent));
+    return new Request("POST", "queue-batches", queue).exactlyOnce()
+        .key(UUID.randomUUID().toString()).automaticKey(!anyHasKey(entries))
+        .json(Map.of("entries", entries));
   }
 
-  static boolean anyHas(List<? extends Map<String, ?>> entries, String field) {
-    return entries.stream().anyMatch(entry -> entry.containsKey(field));
+  private static boolean anyHasKey(List<Map<String, Object>> entries) {
+    return entries.stream().anyMatch(entry -> entry.containsKey("key"));
   }
 
   /** One call. */
@@ -97,7 +78,7 @@ final class Producer {
       this.entries = entries;
       // This also rejects an entry that the loop could not encode.
       bytes = Request.utf8(Json.write(List.of(queue, entries))).length;
-      hasOwnKeys = anyHas(entries, "key");
+      hasOwnKeys = anyHasKey(entries);
       ids = transport.loop().promise();
     }
 
@@ -152,10 +133,9 @@ final class Producer {
       }
       boolean isShared = batch.size() > 1;
       long deadline = batch.peek().deadline;
-      var call = NotBefore.send(transport.loop(), transport.fallbacks(),
-          batch.stream().flatMap(add -> add.entries.stream()).toList(),
-          sent -> sessions.send(request(queue, sent).divisible(isShared)
-              .within(Duration.ofNanos(deadline - System.nanoTime()))));
+      var entries = batch.stream().flatMap(add -> add.entries.stream()).toList();
+      var call = sessions.send(request(queue, entries).divisible(isShared)
+          .within(Duration.ofNanos(deadline - System.nanoTime())));
       var callers = new AtomicInteger(batch.size());
       int position = 0;
       for (var add : batch) {

@@ -1,7 +1,6 @@
 package coterie;
 
 import coterie.internal.Problem;
-import coterie.internal.compat.OlderNodes;
 import coterie.internal.transport.Request;
 import coterie.internal.transport.Transport;
 import java.util.Set;
@@ -52,7 +51,7 @@ final class ProgressReporter implements AutoCloseable {
     var text = Result.shortened(unsent);
     unsent = null;
     // The transport's own retries would exceed the rate and resend outdated text.
-    var request = new Request("PUT", "progress", queue).requiring("progress reports")
+    var request = new Request("PUT", "progress", queue)
         .option("id", entry.id()).option("fence", Long.toUnsignedString(entry.fence()))
         .body(Request.utf8(text)).repeatable().once();
     transport.send(request).then((response, error) -> onSent(text, error));
@@ -60,7 +59,7 @@ final class ProgressReporter implements AutoCloseable {
 
   private synchronized void onSent(String text, Problem why) {
     if (why != null) {
-      closed |= PERMANENT_ERRORS.contains(why.code()) || OlderNodes.isUnsupported(why);
+      closed |= PERMANENT_ERRORS.contains(why.code());
       if (unsent == null) {
         unsent = text;
       }

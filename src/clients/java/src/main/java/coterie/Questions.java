@@ -97,11 +97,10 @@ public final class Questions {
 
   /**
    * Sends {@code question} to every instance that has a handler for {@code channel}, and returns
-   * one answer per instance. {@code patience} is the reply timeout. A node before 0.4.0 asks one
-   * handler per node instead.
+   * one answer per instance. {@code patience} is the reply timeout.
    */
   public List<InstanceAnswer> askInstances(String channel, byte[] question, Duration patience) {
-    return client.calls().json(request(channel, question, patience).optional("instances", true))
+    return client.calls().json(request(channel, question, patience).option("instances", true))
         .objects("items", j -> new InstanceAnswer(j.optionalText("instance"), Answer.of(j)))
         .stream().filter(one -> !one.answer().result().equals("nobody")).toList();
   }

@@ -46,8 +46,7 @@ public final class QueueControls {
   /**
    * Names the queue that receives a {@link FailureNotice} for each entry that is dead-lettered or
    * expires. An empty name switches the notices off. {@link WorkQueue#setControls} creates that
-   * queue, and fails with the code {@code bad_argument} if notices could form a cycle, or
-   * {@code unavailable} unless all nodes run 1.0.0 or later.
+   * queue, and fails with the code {@code bad_argument} if notices could form a cycle.
    */
   public QueueControls onFailure(String queue) {
     return with(ON_FAILURE, Objects.requireNonNull(queue, "queue"));

@@ -1,6 +1,5 @@
 package coterie;
 
-import coterie.internal.compat.NotBefore;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.time.Instant;
@@ -83,14 +82,13 @@ public final class QueueItem {
    * down does not count. This replaces {@link #notBefore}.
    */
   public QueueItem delay(Duration span) {
-    members.remove(NotBefore.FIELD);
+    members.remove("not_before");
     return with("delay_ms", span);
   }
 
   /**
    * Sets the time at which the entry becomes ready for delivery, however long the cluster is down
-   * meanwhile. A time in the past means now. This replaces {@link #delay}. A cluster with nodes
-   * before 0.5.0 receives the equivalent delay instead.
+   * meanwhile. A time in the past means now. This replaces {@link #delay}.
    *
    * @throws IllegalArgumentException if the time is after the year 9999
    */
@@ -100,7 +98,7 @@ public final class QueueItem {
     }
     members.remove("delay_ms");
     // The cluster counts milliseconds, and rounding down would deliver the entry early.
-    return with(NotBefore.FIELD, time.isBefore(Instant.EPOCH) ? Instant.EPOCH
+    return with("not_before", time.isBefore(Instant.EPOCH) ? Instant.EPOCH
         : time.plusNanos(999_999).truncatedTo(ChronoUnit.MILLIS));
   }
 
@@ -112,10 +110,7 @@ public final class QueueItem {
     return with("expires_ms", span);
   }
 
-  /**
-   * Overrides the queue's {@link QueueOptions#attempts} for this entry, from 1 to 1,000,000. This
-   * requires 0.5.0 on all nodes.
-   */
+  /** Overrides the queue's {@link QueueOptions#attempts} for this entry, from 1 to 1,000,000. */
   public QueueItem attempts(int count) {
     return with("attempts", count);
   }

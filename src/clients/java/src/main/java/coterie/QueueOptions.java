@@ -48,13 +48,6 @@ public final class QueueOptions {
   }
 
   Map<String, Object> members() {
-    // Nodes before 0.5.0 would shorten the first backoff instead of refusing it.
-    if (members.get("pause_ms") instanceof Duration first
-        && members.get("longest_pause_ms") instanceof Duration longest
-        && longest.compareTo(first) < 0) {
-      throw Errors.of("bad_argument", "the longest backoff (" + longest
-          + ") is shorter than the first (" + first + "): raise it to at least the first");
-    }
     return members;
   }
 

@@ -46,7 +46,7 @@ final class QueueTask implements Worker.Task {
       stop.attach(new Context(queue, fields.flag("binary"), fields.optionalText("traceparent"),
           fields.number("postponements"), progress));
       return Objects.requireNonNull(handler.handle(new WorkQueue.Work(entry, stop)),
-          Worker.NULL_RESULT).forQueue(fields);
+          Worker.NULL_RESULT).forQueue();
     } catch (Exception | Error e) {
       if (!stop.isSet()) {
         // Another client's refusal is a failure, because this worker would get the entry again.
@@ -59,7 +59,7 @@ final class QueueTask implements Worker.Task {
             + "' threw an exception in attempt " + entry.attempt(), e,
             Json.of(Map.of("queue", queue, "id", entry.id()))));
       }
-      return Result.retry(e.toString()).causedBy(e).forQueue(fields);
+      return Result.retry(e.toString()).causedBy(e).forQueue();
     }
   }
 

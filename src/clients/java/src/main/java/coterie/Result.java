@@ -1,6 +1,5 @@
 package coterie;
 
-import coterie.internal.Json;
 import coterie.internal.transport.Lane;
 import coterie.internal.transport.Request;
 import java.nio.charset.StandardCharsets;
@@ -26,7 +25,7 @@ public final class Result {
   private final Map<String, ?> more;
   /** The result of a queue entry. Other work items use the shortened message instead. */
   private final byte[] value;
-  /** The failure or the postponement, which not every kind of work and every node accepts. */
+  /** The failure or the postponement, which not every kind of work accepts. */
   private final Map<String, ?> extension;
 
   private Result(String what, Map<String, ?> more) {
@@ -70,7 +69,7 @@ public final class Result {
    * message.
    */
   public static Result retry(String why) {
-    return new Result("again", Map.of("message", shortened(why)));
+    return new Result("retry", Map.of("message", shortened(why)));
   }
 
   /**
@@ -80,13 +79,13 @@ public final class Result {
    * @throws IllegalArgumentException if the backoff is negative or longer than 10 years
    */
   public static Result retry(String why, Duration backoff) {
-    return new Result("again", Map.of("message", shortened(why), "pause_ms", checked(backoff)));
+    return new Result("retry", Map.of("message", shortened(why), "pause_ms", checked(backoff)));
   }
 
   /**
    * Delays a queue entry without counting an attempt, e.g. because of a rate limit. The entry keeps
-   * its place in its group, and {@code why} becomes its error message. With nodes before 0.5.0, and
-   * for other work items, this has the same effect as {@link #retry(String, Duration)}.
+   * its place in its group, and {@code why} becomes its error message. For other work items, this
+   * has the same effect as {@link #retry(String, Duration)}.
    *
    * @throws IllegalArgumentException if the delay is negative or longer than 10 years
    */
@@ -99,7 +98,7 @@ public final class Result {
    * journal batch, this has the same effect as {@link #retry(String)}.
    */
   public static Result reject(String why) {
-    return new Result("failed", Map.of("message", shortened(why)));
+    return new Result("reject", Map.of("message", shortened(why)));
   }
 
   /**
@@ -108,7 +107,7 @@ public final class Result {
    * is recorded as {@code lost} or {@code aborted}.
    */
   public static Result requeue() {
-    return new Result("back", Map.of());
+    return new Result("requeue", Map.of());
   }
 
   /**
@@ -116,7 +115,7 @@ public final class Result {
    * entries are redelivered.
    */
   public static Result partial(long lastDone) {
-    return new Result("again", Map.of("upto", lastDone));
+    return new Result("retry", Map.of("upto", lastDone));
   }
 
   /**
@@ -124,7 +123,7 @@ public final class Result {
    * and the following ones are redelivered.
    */
   public static Result failure(long failedEntry) {
-    return new Result("again", Map.of("failed", failedEntry));
+    return new Result("retry", Map.of("failed", failedEntry));
   }
 
   /**
@@ -139,7 +138,7 @@ public final class Result {
 
   /** Returns whether this is a retry or a rejection, as opposed to a success, delay or requeue. */
   public boolean isFailure() {
-    return (is("again") || is("failed")) && !extension.containsKey("postpone");
+    return (is("retry") || is("reject")) && !extension.containsKey("postpone");
   }
 
   /** Returns the outcome's message, cut to 1,000 characters, or an empty string. */
@@ -147,7 +146,6 @@ public final class Result {
     return more.get("message") instanceof String text ? text : "";
   }
 
-  /** A node of 0.3.0 refuses this. The stream is then closed, which has the same effect. */
   static Result lost() {
     return new Result("lost", Map.of());
   }
@@ -174,17 +172,13 @@ public final class Result {
     return before == 0 ? retry("entry " + id + " failed") : partial(entries.get(before - 1).id());
   }
 
-  /** Returns the result to send for this queue entry, with all that its cluster can store. */
-  Result forQueue(Json entry) {
+  /** Returns the result to send for a queue entry, with its value, postponement or failure. */
+  Result forQueue() {
     if (value.length > 0) {
       // Text is shorter than hexadecimal digits, unless it needs escapes or is not valid UTF-8.
       var text = new String(value, StandardCharsets.UTF_8);
       return text.chars().allMatch(c -> c >= ' ' && c != 0xfffd)
           ? new Result(what, Map.of("message", text)) : answer(value);
-    }
-    // Only a cluster that accepts the extensions reports this field.
-    if (!entry.has("postponements") || extension.isEmpty()) {
-      return this;
     }
     return extension.containsKey("postpone") ? new Result("postpone", more) : withFailure();
   }
@@ -196,13 +190,6 @@ public final class Result {
     }
     var all = new HashMap<String, Object>(more);
     all.putAll(extension);
-    return new Result(what, all);
-  }
-
-  /** Returns this result for a node that refuses the failure. */
-  Result withoutFailure() {
-    var all = new HashMap<String, Object>(more);
-    all.remove("failure");
     return new Result(what, all);
   }
 
@@ -221,12 +208,7 @@ public final class Result {
     var all = new HashMap<String, Object>(more);
     all.keySet().retainAll(Set.of("message", "message_hex", "pause_ms", "failure"));
     all.put("ticket", ticket);
-    all.put("what", switch (what) {
-      case "again" -> "retry";
-      case "failed" -> "reject";
-      case "back" -> "requeue";
-      default -> what;
-    });
+    all.put("what", what);
     return all;
   }
 

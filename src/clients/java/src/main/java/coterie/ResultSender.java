@@ -2,7 +2,6 @@ package coterie;
 
 import coterie.internal.Json;
 import coterie.internal.Problem;
-import coterie.internal.compat.OlderNodes;
 import coterie.internal.session.Session;
 import coterie.internal.transport.Lane;
 import coterie.internal.transport.Request;
@@ -41,7 +40,7 @@ final class ResultSender {
       fields.remove("pause_ms");
       fields.putAll(Map.of("job", item.line().object("run").text("job"),
           "took_ms", item.elapsed(), "stopped", item.wasAskedToStop()));
-      if (result.isFailure() && item.sawLockRefusal() && session.hasLevel8()) {
+      if (result.isFailure() && item.sawLockRefusal()) {
         fields.put("draining", true);
       }
       write(null, List.of(pending), () -> { });
@@ -83,10 +82,6 @@ final class ResultSender {
         // A ticket counts once, so it does no harm if an earlier attempt has arrived.
         batch.forEach(pending -> write(queue, List.of(pending), () -> { }));
         then.run();
-        return;
-      } else if (queue == null && OlderNodes.refusesFailure(failure.error())) {
-        batch.get(0).fields().remove("failure");
-        write(null, batch, then);
         return;
       } else {
         transport.loop().reporter().report("cannot report the outcome of a work item with "

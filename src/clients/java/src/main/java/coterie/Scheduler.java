@@ -130,7 +130,7 @@ public final class Scheduler {
    *
    * @throws IllegalArgumentException if {@code config} has more than a schedule and parameters
    * @throws CoterieException with the code {@code exists} if this client already has a local job
-   *     with this id, or {@code unavailable} if it needs a node and that predates 0.4.0
+   *     with this id
    */
   public Subscription scheduleLocal(String id, JobConfig config, Handler<Run> handler) {
     Objects.requireNonNull(handler);

@@ -41,9 +41,6 @@ abstract class SessionSupply implements Worker.Supply {
 
   abstract boolean isDetached();
 
-  /** Reports that the worker starts on a stream, because there are no sessions. */
-  void onFallback() { }
-
   @Override
   public final void start() {
     if (!stopping && !connecting) {
@@ -129,7 +126,6 @@ abstract class SessionSupply implements Worker.Supply {
     } else {
       transport.fallbacks().atNextCheck(recheck);
       if (fallback == null) {
-        onFallback();
         fallback = addStream(worker.request());
         fallback.start();
       }

@@ -1,7 +1,6 @@
 package coterie;
 
 import coterie.internal.Json;
-import coterie.internal.compat.OlderNodes;
 import coterie.internal.transport.Address;
 import coterie.internal.transport.Request;
 import java.time.Duration;
@@ -25,7 +24,7 @@ final class Snapshot implements Iterator<Json> {
   /** Opens a view for this listing request, and reads its first page. */
   Snapshot(Client client, Request listing) {
     calls = client.calls();
-    request = listing.option("view", "new").requiring("snapshots", OlderNodes.INSTANCES_VERSION);
+    request = listing.option("view", "new");
     readPage();
   }
 

@@ -3,7 +3,6 @@ package coterie;
 import coterie.internal.Log;
 import coterie.internal.Problem;
 import coterie.internal.Promise;
-import coterie.internal.compat.OlderNodes;
 import coterie.internal.transport.Failure;
 import coterie.internal.transport.Request;
 import coterie.internal.transport.Response;
@@ -127,7 +126,7 @@ final class Startup {
       return;
     }
     var loop = client.transport().loop();
-    if (error != null && TEMPORARY.contains(error.code()) && !OlderNodes.isUnsupported(error)) {
+    if (error != null && TEMPORARY.contains(error.code()) && !error.needsHigherLevel()) {
       loop.timer(this::sendNext).setIn(TimeUnit.SECONDS.toNanos(1));
       return;
     }

@@ -30,10 +30,7 @@ public record Status(String cluster, String node, String state, boolean ready, b
   public record HealthCondition(String code, Severity severity, String subjectType,
       List<String> subjects, long count, String summary, String remedy) { }
 
-  /**
-   * Returns the health conditions, with the most severe first. The list is empty with nodes before
-   * 0.6.0, which report only {@link #warnings}.
-   */
+  /** Returns the health conditions, with the most severe first. */
   public List<HealthCondition> conditions() {
     return Json.of(details).objects("conditions", one -> new HealthCondition(one.text("code"),
         Member.constant(Severity.values(), one.text("severity"), Severity.WARNING),

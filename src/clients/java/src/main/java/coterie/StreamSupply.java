@@ -2,7 +2,6 @@ package coterie;
 
 import coterie.internal.Json;
 import coterie.internal.Problem;
-import coterie.internal.compat.OlderNodes;
 import coterie.internal.transport.Address;
 import coterie.internal.transport.EventStream;
 import coterie.internal.transport.Feed;
@@ -178,10 +177,6 @@ final class StreamSupply implements Worker.Supply, Feed.Reader {
   private void tell(Shift shift, String key, Result result, Runnable then) {
     transport.send(result.request(key).at(shift.exchange.node()).repeatedWhile(() -> !shift.down))
         .then((answer, error) -> transport.loop().post(() -> {
-          if (error != null && result.hasFailure() && OlderNodes.refusesFailure(error)) {
-            tell(shift, key, result.withoutFailure(), then);
-            return;
-          }
           if (error != null && !error.is("lock_lost")) {
             transport.loop().reporter().report("cannot report the outcome of a work item for "
                 + request + ", so it may be redelivered", error);

@@ -1,8 +1,5 @@
 package coterie;
 
-import coterie.internal.Promise;
-import coterie.internal.compat.NotBefore;
-import coterie.internal.compat.OlderNodes;
 import coterie.internal.transport.Request;
 import coterie.internal.transport.Response;
 import java.time.Duration;
@@ -13,7 +10,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.Supplier;
 import java.util.stream.IntStream;
 
 /**
@@ -56,7 +52,7 @@ public final class Transaction {
 
   /**
    * Makes the transaction commit only if the key exists, with any revision. Otherwise, the commit
-   * throws {@link OtherRevisionException} with the revision 0. This requires 0.5.0 on all nodes.
+   * throws {@link OtherRevisionException} with the revision 0.
    */
   public Transaction ifExists(String key) {
     conditions.add(Map.of("key", key, "exists", true));
@@ -198,16 +194,15 @@ public final class Transaction {
   /** Commits like {@link #commit()}, and also returns the ids of the new entries. */
   public Outcome commitWithIds() {
     var additions = new Additions(client, entries);
-    return additions.call(() -> outcomeOf(client.calls().await(sending(enqueued(additions)))),
+    return additions.call(() -> outcomeOf(client.calls().call(request(additions))),
         Outcome::enqueued);
   }
 
   /** Starts {@link #commitWithIds()}. Later changes of this builder do not affect the call. */
   public CompletableFuture<Outcome> commitAsync() {
     var additions = new Additions(client, entries);
-    var enqueued = enqueued(additions);
-    return additions.start(() -> client.calls().async(request(enqueued).size(), sending(enqueued),
-        Transaction::outcomeOf), Outcome::enqueued);
+    return additions.start(() -> client.calls().async(request(additions), Transaction::outcomeOf),
+        Outcome::enqueued);
   }
 
   private List<Map<String, Object>> enqueued(Additions additions) {
@@ -218,36 +213,18 @@ public final class Transaction {
     }).toList();
   }
 
-  // The loop may have to encode the request again, so it gets a copy of the operations.
-  private Supplier<Promise<Response>> sending(List<Map<String, Object>> enqueued) {
-    var copy = new Transaction(client).guard(guard);
-    copy.conditions.addAll(conditions);
-    copy.changes.addAll(changes);
-    copy.appends.addAll(appends);
-    copy.delivery.putAll(delivery);
-    var transport = client.transport();
-    return () -> NotBefore.send(transport.loop(), transport.fallbacks(), enqueued,
-        sent -> client.calls().send(copy.request(sent)));
-  }
-
   private static Outcome outcomeOf(Response response) {
     var done = response.json();
     return new Outcome(done.number("revision"), done.number("result"), done.numbers("enqueued"),
         done.numbers("appended"));
   }
 
-  private Request request(List<Map<String, Object>> enqueued) {
+  private Request request(Additions additions) {
     var request = WriteOptions.guarded(new Request("POST", "transactions"), guard).exactlyOnce();
-    var body = new HashMap<String, Object>(Map.of("if", conditions, "then", changes));
-    if (!enqueued.isEmpty() || !appends.isEmpty() || !delivery.isEmpty()) {
-      request.requiring("transactions with queues or journals");
-      body.putAll(Map.of("enqueue", enqueued, "append", appends));
-    }
+    var body = new HashMap<String, Object>(Map.of("if", conditions, "then", changes,
+        "enqueue", enqueued(additions), "append", appends));
     if (!delivery.isEmpty()) {
       body.put("delivery", delivery);
-    }
-    if (Producer.anyHas(conditions, "exists") || Producer.anyHas(enqueued, "attempts")) {
-      request.requiring("ifExists and attempts in transactions", OlderNodes.INSTANCES_VERSION);
     }
     return request.json(body);
   }

@@ -2,7 +2,6 @@ package coterie;
 
 import coterie.internal.Json;
 import coterie.internal.Problem;
-import coterie.internal.compat.OlderNodes;
 import coterie.internal.transport.Request;
 import coterie.internal.transport.Response;
 import coterie.internal.transport.Transport;
@@ -150,7 +149,7 @@ public final class WorkQueue {
 
   /**
    * Adds an entry that has an idempotency key, and also returns whether that key was already in
-   * use. The call is not ordered with concurrent adds. It needs nodes of version 0.6.0.
+   * use. The call is not ordered with concurrent adds.
    *
    * @throws IllegalArgumentException if the item has no key
    */
@@ -160,10 +159,8 @@ public final class WorkQueue {
     }
     var additions = new Additions(client, name, List.of(item));
     return additions.call(() -> {
-      // Only this route shows that the node would have reported a duplicate.
       var json = calls.json(new Request("POST", "queue-batches", name).exactlyOnce()
           .key(UUID.randomUUID().toString())
-          .requiring("addIfAbsent", OlderNodes.INDEX_FEEDS_VERSION)
           .json(Map.of("entries", List.of(additions.items().get(0).members()))));
       return new Added((Long) json.list("ids").get(0), json.has("duplicates"));
     }, added -> List.of(added.id()));
@@ -241,11 +238,7 @@ public final class WorkQueue {
 
   /** Returns the queue's statistics, controls and workers, or empty if the queue does not exist. */
   public Optional<QueueDetails> details() {
-    var found = find(Request.get("queues", name));
-    if (found.isPresent() && !found.get().has("controls")) {
-      throw Errors.of(OlderNodes.unsupported("queue details", OlderNodes.SESSIONS_VERSION, null));
-    }
-    return found.map(QueueDetails::of);
+    return find(Request.get("queues", name)).map(QueueDetails::of);
   }
 
   /**
@@ -270,11 +263,7 @@ public final class WorkQueue {
 
   /** Changes the given controls cluster-wide. {@link #configure} does not reset them. */
   public void setControls(QueueControls controls) {
-    var request = control(controls.members());
-    if (controls.members().containsKey(QueueControls.ON_FAILURE)) {
-      request.requiring("failure notices", OlderNodes.FAILURE_NOTICES_VERSION);
-    }
-    declare("controls", request);
+    declare("controls", control(controls.members()));
   }
 
   /** Returns the entries in all states. See {@link #entries(EntryFilter)}. */
@@ -287,8 +276,7 @@ public final class WorkQueue {
    * consistent snapshot.
    */
   public Stream<EntryStatus> entries(EntryFilter filter) {
-    var request = Request.get("entries", name).requiring("listing queue entries")
-        .option("newest_first", filter.isNewestFirst());
+    var request = Request.get("entries", name).option("newest_first", filter.isNewestFirst());
     return calls.items(filter.addTo(request, "all"), EntryStatus::new);
   }
 
@@ -388,7 +376,7 @@ public final class WorkQueue {
 
   /** Releases an idempotency key, so that it can add an entry again. Returns whether it existed. */
   public boolean releaseKey(String key) {
-    var request = new Request("DELETE", "queue-keys", name).requiring("releasing idempotency keys")
+    var request = new Request("DELETE", "queue-keys", name)
         .option("key", Objects.requireNonNull(key, "key")).exactlyOnce();
     return calls.json(request).number("count") > 0;
   }
@@ -436,7 +424,7 @@ public final class WorkQueue {
   }
 
   private Request lookup(long id) {
-    return Request.get("entry", name).requiring("looking up queue entries").option("id", id);
+    return Request.get("entry", name).option("id", id);
   }
 
   private void declare(String what, Request request) {
@@ -446,13 +434,11 @@ public final class WorkQueue {
   }
 
   private Request control(Map<String, ?> changes) {
-    return new Request("PATCH", "queues", name).requiring("queue controls").json(changes)
-        .exactlyOnce();
+    return new Request("PATCH", "queues", name).json(changes).exactlyOnce();
   }
 
   private Request action(String action) {
-    return new Request("POST", "entries", name).option("action", action)
-        .requiring("the action '" + action + "' on queue entries");
+    return new Request("POST", "entries", name).option("action", action);
   }
 
   private long changeAll(Request request) {

@@ -306,7 +306,7 @@ final class Worker implements Subscription, Client.Part {
       item.runsOn(null);
       // A failure after a stop is none.
       boolean interrupted = begins && !lease.isValid()
-          && (result.is("back") || result.is("again") && result.upto() == null)
+          && (result.is("requeue") || result.is("retry") && result.upto() == null)
           && !item.keepsFailure(result);
       var said = interrupted ? item.resultOfInterruption()
           : item.line().has("run") ? result.withFailure() : result;

@@ -38,7 +38,7 @@ public final class WriteOptions {
   /**
    * Deletes the key when the client's session ends. The client does not write it again in its next
    * session. This option applies only to {@code put}, which fails with the code {@code not_found}
-   * if sessions are disabled, or {@code unavailable} if the cluster does not support them yet.
+   * if sessions are disabled, or {@code unavailable} at a gossip-only node.
    */
   public WriteOptions ephemeral() {
     ephemeral = true;

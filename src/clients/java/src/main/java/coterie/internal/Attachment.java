@@ -273,10 +273,6 @@ public final class Attachment {
     }
 
     private Problem describeExit(int status) {
-      if (remark.contains("no command 'attach'")) {
-        return new Problem("no_node", program + " is too old to run a managed node:"
-            + " install coterie 0.5.0 or later, or set COTERIE_BIN to its path");
-      }
       return new Problem("no_node", program + " attach exited with status " + status
           + (remark.isEmpty() ? "" : ": " + remark));
     }

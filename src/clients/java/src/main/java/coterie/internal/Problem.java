@@ -58,6 +58,11 @@ public final class Problem extends Exception {
     return code.equals(other);
   }
 
+  /** Returns whether the node has refused a request because of the cluster's feature level. */
+  public boolean needsHigherLevel() {
+    return document.has("required_level");
+  }
+
   /** Returns the node's problem document, which is empty if the client detected the error. */
   public Json document() {
     return document;

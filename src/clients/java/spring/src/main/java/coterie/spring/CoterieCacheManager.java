@@ -142,7 +142,7 @@ public final class CoterieCacheManager implements CacheManager {
      * Keeps up to {@code maxEntries} entries of each cache in this process (default: none). A write
      * through a manager with a near cache invalidates all near caches before it returns. Any other
      * write, and the expiry of an entry, invalidates them as soon as their nodes have applied it.
-     * With sessions disabled or nodes before 0.6.0, those can stay unnoticed for {@code maxAge}.
+     * With sessions disabled, those can stay unnoticed for {@code maxAge}.
      *
      * @throws IllegalArgumentException unless both arguments are positive
      */

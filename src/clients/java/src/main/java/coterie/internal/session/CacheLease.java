@@ -27,8 +27,6 @@ public final class CacheLease {
   /** The time at which the caller that waits for the first response gives up, or null. */
   private Long firstDeadline;
   private int refusals;
-  /** Whether the latest lease was granted for the prefix. */
-  private boolean followsPrefix;
   private boolean closed;
 
   /** The cache's side of the protocol. */
@@ -79,10 +77,6 @@ public final class CacheLease {
     return settings;
   }
 
-  boolean hasPrefix() {
-    return prefix != null;
-  }
-
   Long firstDeadline() {
     return firstDeadline;
   }
@@ -128,13 +122,12 @@ public final class CacheLease {
   }
 
   /** Applies a response with a lease, to a request that was sent at this time of the Clock. */
-  void apply(Json body, long sentAt, boolean withPrefix) {
+  void apply(Json body, long sentAt) {
     dropExpired();
     var previous = grants.remove(body.text("lease"));
-    if (previous == null || body.flag("reset") || hasPrefix() && withPrefix && !followsPrefix) {
+    if (previous == null || body.flag("reset")) {
       listener.evict(null);
     }
-    followsPrefix = withPrefix;
     for (var change : body.objects("invalidated", Function.identity())) {
       var key = change.has("key") || change.has("key_hex")
           ? new String(change.bytes("key"), StandardCharsets.UTF_8) : null;
@@ -158,13 +151,13 @@ public final class CacheLease {
   }
 
   /** Returns the modifiable fields of a poll, with at most this many of the newest leases. */
-  Map<String, Object> fields(int maxGrants, boolean withPrefix) {
+  Map<String, Object> fields(int maxGrants) {
     dropExpired();
     var leases = grants.entrySet().stream().skip(Math.max(0, grants.size() - maxGrants))
         .map(one -> Map.of("lease", one.getKey(), "position", one.getValue().position())).toList();
     var fields = new HashMap<String, Object>(
         Map.of("leases", leases, "max_staleness_ms", maxStaleness, "release", closed));
-    if (hasPrefix() && (closed ? followsPrefix : withPrefix)) {
+    if (prefix != null) {
       fields.put("prefix", prefix);
     }
     return fields;

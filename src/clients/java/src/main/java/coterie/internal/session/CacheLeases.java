@@ -1,9 +1,9 @@
 package coterie.internal.session;
 
 import coterie.internal.Problem;
-import coterie.internal.compat.Feature;
 import coterie.internal.transport.Address;
 import coterie.internal.transport.Failure;
+import coterie.internal.transport.Fallbacks;
 import coterie.internal.transport.Transport;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -42,11 +42,10 @@ public final class CacheLeases {
   public void add(CacheLease lease) {
     if (!lease.isClosed()) {
       all.add(lease);
-      boolean isShared = !transport.fallbacks().isMissing(Feature.SHARED_CACHE_POLL);
       // A lease from the node of the shared poll stays valid there.
-      var node = polls.stream().filter(poll -> isShared && poll.kind() == CachePoll.Kind.SHARED)
+      var node = polls.stream().filter(poll -> poll.kind() == CachePoll.Kind.SHARED)
           .findAny().map(CachePoll::node).orElse(null);
-      move(lease, isShared ? CachePoll.Kind.ADMISSION : CachePoll.Kind.SINGLE, node);
+      move(lease, CachePoll.Kind.ADMISSION, node);
     }
   }
 
@@ -73,7 +72,7 @@ public final class CacheLeases {
 
   void onRefused(CacheLease lease, Failure failure) {
     if (failure.is("not_found")) {
-      transport.fallbacks().announce(Feature.CACHE_LEASES);
+      transport.fallbacks().announce(Fallbacks.Kind.NO_CACHE_LEASES);
       transport.fallbacks().atNextCheck(suspend(lease));
       lease.onContact(false);
     } else if (!lease.givesUpAfter(failure, transport.nodes().size())) {
@@ -129,7 +128,7 @@ public final class CacheLeases {
   // Caches that were closed together share a request.
   private void sendReleases() {
     releases.forEach((poll, closed) -> transport.probe(poll.node(),
-        CachePoll.request(poll.kind(), closed.stream().map(Release::lease).toList(), false),
+        CachePoll.request(closed.stream().map(Release::lease).toList()),
         response -> closed.forEach(release -> release.then().run())));
     releases.clear();
   }

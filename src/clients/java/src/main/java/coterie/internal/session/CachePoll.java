@@ -4,8 +4,6 @@ import coterie.internal.Clock;
 import coterie.internal.Json;
 import coterie.internal.Loop;
 import coterie.internal.Problem;
-import coterie.internal.compat.Feature;
-import coterie.internal.compat.OlderNodes;
 import coterie.internal.transport.Address;
 import coterie.internal.transport.Failure;
 import coterie.internal.transport.Lane;
@@ -40,7 +38,6 @@ final class CachePoll extends Retrier {
   /** The caches in the open request, or null if there is none. */
   private List<CacheLease> asked;
   private long sentAt;
-  private boolean sentPrefixes;
   private boolean started;
   /** Whether the open request is a replacement, or is about to get one. */
   private boolean replaced;
@@ -49,9 +46,7 @@ final class CachePoll extends Retrier {
     /** Obtains the first lease, which a node grants at once, and hands the cache on. */
     ADMISSION,
     /** Renews the leases of many caches. */
-    SHARED,
-    /** Serves one cache at a node that lacks the shared route. */
-    SINGLE
+    SHARED
   }
 
   CachePoll(Transport transport, CacheLeases owner, Kind kind) {
@@ -62,14 +57,10 @@ final class CachePoll extends Retrier {
   }
 
   /** Returns the request that polls for these caches, or releases them if they are closed. */
-  static Request request(Kind kind, List<CacheLease> leases, boolean withPrefixes) {
+  static Request request(List<CacheLease> leases) {
     int maxGrants = Math.min(CacheLease.MAX_GRANTS, MAX_GRANTS / leases.size());
-    if (kind == Kind.SINGLE) {
-      return new Request("POST", "leases/caches", leases.get(0).name())
-          .json(leases.get(0).fields(maxGrants, withPrefixes));
-    }
     return new Request("POST", "leases/caches").json(Map.of("caches", leases.stream().map(lease -> {
-      var fields = lease.fields(maxGrants, withPrefixes);
+      var fields = lease.fields(maxGrants);
       fields.put("name", lease.name());
       fields.put("settings", lease.settings());
       return fields;
@@ -85,7 +76,7 @@ final class CachePoll extends Retrier {
   }
 
   boolean accepts(CacheLease lease) {
-    return kind != Kind.SINGLE && members.size() < MAX_CACHES && !members.containsKey(lease.name())
+    return members.size() < MAX_CACHES && !members.containsKey(lease.name())
         && nameCharacters + lease.name().length() <= MAX_NAME_CHARACTERS;
   }
 
@@ -135,20 +126,17 @@ final class CachePoll extends Retrier {
   protected void attempt() {
     asked = List.copyOf(members.values());
     sentAt = Clock.now();
-    sentPrefixes = asked.stream().anyMatch(CacheLease::hasPrefix)
-        && !transport.fallbacks().isMissing(Feature.CACHE_PREFIX.at(node()));
     var wait = asked.stream().map(CacheLease::maxStaleness).min(Duration::compareTo).orElseThrow();
     long now = System.nanoTime();
     var deadline = asked.stream().map(CacheLease::firstDeadline).filter(Objects::nonNull)
         .findFirst().map(first -> now + Math.max(first - now, transport.shortestAttempt()));
-    send(request(kind, asked, sentPrefixes).in(Lane.DIRECT),
+    send(request(asked).in(Lane.DIRECT),
         wait.toNanos() / 4 + transport.options().attemptTimeout(), deadline.orElse(null));
   }
 
   @Override
   public void onAnswer(Response response) {
-    var body = response.json();
-    var items = kind == Kind.SINGLE ? List.of(body) : body.objects("items", Function.identity());
+    var items = response.json().objects("items", Function.identity());
     if (items.size() != asked.size()) {
       onError(new Failure(new Problem("bad_answer", "the response to a cache poll has "
           + items.size() + " items instead of " + asked.size()), Failure.Kind.UNSURE, 0));
@@ -178,21 +166,8 @@ final class CachePoll extends Retrier {
   @Override
   protected void onError(Failure failure) {
     finishRequest();
-    if (sentPrefixes && failure.is("bad_argument")) {
-      transport.fallbacks().announce(Feature.CACHE_PREFIX);
-      transport.fallbacks().markMissing(Feature.CACHE_PREFIX.at(node()));
-      attempt();
-      return;
-    }
-    boolean lacksRoute = failure.is("not_found") && kind != Kind.SINGLE
-        && !OlderNodes.lacksLevel(failure.error());
-    if (lacksRoute) {
-      transport.fallbacks().markMissing(Feature.SHARED_CACHE_POLL);
-    }
     for (var lease : List.copyOf(members.values())) {
-      if (lacksRoute) {
-        owner.add(lease);
-      } else if (failure.kind() == Failure.Kind.FINAL) {
+      if (failure.kind() == Failure.Kind.FINAL) {
         owner.onRefused(lease, failure);
       } else {
         lease.givesUpAfter(failure, transport.nodes().size());
@@ -217,7 +192,7 @@ final class CachePoll extends Retrier {
       return;
     }
     if (item.has("lease")) {
-      lease.apply(item, sentAt, sentPrefixes);
+      lease.apply(item, sentAt);
     }
     lease.onContact(true);
     if (item.has("lease") && kind == Kind.ADMISSION) {
@@ -225,8 +200,6 @@ final class CachePoll extends Retrier {
     } else if (!item.has("lease") && grantsAny) {
       // The node would respond to every poll at once because of this cache.
       owner.suspend(lease, lease.maxStaleness().toNanos() / 4);
-    } else if (kind == Kind.SINGLE && !transport.fallbacks().isMissing(Feature.SHARED_CACHE_POLL)) {
-      owner.add(lease);
     }
   }
 }

@@ -48,7 +48,6 @@ public final class Session {
   private final Set<Object> started = new HashSet<>();
   private State state;
   private long highestIndex;
-  private long level;
   private Failure ended;
   private boolean hasLapsed;
   private long validUntil;
@@ -59,7 +58,7 @@ public final class Session {
   /**
    * A snapshot. `locks` maps each request to its fencing token, which is 0 while it waits.
    * `timedOut` has the tickets in `stop` whose handler timeout has passed.
-   * `fromActiveNode` is false if the reporting node is passive or has not stated its own state.
+   * `fromActiveNode` is false if the reporting node is passive.
    */
   public record State(long index, Map<Long, Long> locks, Set<Object> stop, Set<Object> timedOut,
       boolean active, boolean fromActiveNode) {
@@ -99,7 +98,6 @@ public final class Session {
     hasQuorum = opened.flag("node_active");
     state = new State(0, Map.of(), Set.of(), Set.of(), opened.flag("active"), hasQuorum);
     highestIndex = id;
-    level = opened.number("level");
     renewal = new Renewal(transport);
     poll = new Poll(transport);
     expiry = transport.loop().timer(this::onExpiry);
@@ -126,11 +124,6 @@ public final class Session {
 
   public State state() {
     return state;
-  }
-
-  /** Returns whether any node has reported feature level 8 or higher. */
-  public boolean hasLevel8() {
-    return level >= 8;
   }
 
   /** Returns the modifiable set of tickets whose work has started and has no confirmed result. */
@@ -230,7 +223,7 @@ public final class Session {
 
   Request closeRequest() {
     var tickets = List.copyOf(started);
-    Map<String, Object> body = hasLapsed && hasLevel8()
+    Map<String, Object> body = hasLapsed
         ? Map.of("started", tickets, "lapsed", true) : Map.of("started", tickets);
     return sign(new Request("POST", "session/close").json(body))
         .sequence(window.header(0)).repeatable().in(Lane.DIRECT);
@@ -250,7 +243,6 @@ public final class Session {
   }
 
   private void apply(Json response, Address node) {
-    level = Math.max(level, response.number("level"));
     if (response.number("index") >= state.index()) {
       state = State.of(response);
       owner.onState(state);

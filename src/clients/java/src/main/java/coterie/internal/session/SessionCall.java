@@ -2,14 +2,13 @@ package coterie.internal.session;
 
 import coterie.internal.Problem;
 import coterie.internal.Promise;
-import coterie.internal.compat.OlderNodes;
 import coterie.internal.transport.Failure;
 import coterie.internal.transport.Request;
 import coterie.internal.transport.Response;
 import coterie.internal.transport.Transport;
 import java.time.Duration;
 
-/** An application's write. It uses the current session, the next one, or none on older nodes. */
+/** An application's write. It uses the current session, the next one, or none if it has to. */
 final class SessionCall {
   private final Transport transport;
   private final Sessions sessions;
@@ -50,7 +49,7 @@ final class SessionCall {
       write = session.write(request, deadline,
           (response, error) -> onOutcome(session, response, error));
     } else if (request.sessionFeature() != null) {
-      fail(OlderNodes.needsSessions(request.sessionFeature(), sessions.isEnabled()));
+      fail(sessions.missingFor(request.sessionFeature()));
     } else {
       var remaining = Duration.ofNanos(deadline - System.nanoTime());
       result.follow(transport.send(request.within(remaining)), result::settle);

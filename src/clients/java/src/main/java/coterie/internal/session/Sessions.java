@@ -5,7 +5,6 @@ import coterie.internal.Loop;
 import coterie.internal.Problem;
 import coterie.internal.ProcessIdentity;
 import coterie.internal.Promise;
-import coterie.internal.compat.Feature;
 import coterie.internal.transport.Address;
 import coterie.internal.transport.Failure;
 import coterie.internal.transport.Request;
@@ -90,7 +89,7 @@ public final class Sessions {
       callback.accept(null, new Failure(Problem.closed(), Failure.Kind.FINAL, 0));
     } else if (current != null && current.checkValidity()) {
       callback.accept(current, null);
-    } else if (!options.enabled() || transport.fallbacks().isMissing(Feature.SESSIONS)) {
+    } else if (!options.enabled() || transport.fallbacks().lacksSessions()) {
       callback.accept(null, null);
     } else {
       beginStartTime();
@@ -110,8 +109,7 @@ public final class Sessions {
 
   /** Returns whether the client still expects its first session. */
   public boolean isStarting() {
-    return options.enabled() && !hadSession && !closed
-        && !transport.fallbacks().isMissing(Feature.SESSIONS);
+    return options.enabled() && !hadSession && !closed && !transport.fallbacks().lacksSessions();
   }
 
   /** Returns the nanoseconds left of the start time, which begins at the first opening. */
@@ -136,8 +134,12 @@ public final class Sessions {
     monitor.setStaysPassive(stays && !options.named());
   }
 
-  boolean isEnabled() {
-    return options.enabled();
+  /** Returns the error for a feature that needs a session, if open() has yielded none. */
+  public Problem missingFor(String feature) {
+    return options.enabled()
+        ? new Problem("unavailable", feature + " requires client sessions, which a gossip-only node"
+            + " lacks: connect to a node that has a data directory")
+        : new Problem("not_found", feature + " requires client sessions: enable them");
   }
 
   public boolean hasPendingWrites() {
@@ -353,11 +355,11 @@ public final class Sessions {
     protected void onError(Failure failure) {
       var kind = failure.kind();
       if (failure.is("not_found") && hadSession) {
-        // A cluster never loses a feature, and a fallback would change the client's guarantees.
+        // A fallback would change the client's guarantees.
         onError(Failure.safe(new Problem("unavailable", "the node is not ready for client"
             + " sessions: check that it belongs to the cluster", failure.error())));
       } else if (failure.is("not_found")) {
-        transport.fallbacks().markMissing(Feature.SESSIONS);
+        transport.fallbacks().onSessionsRefused();
         if (observer != null) {
           observer.onUnavailable();
         }

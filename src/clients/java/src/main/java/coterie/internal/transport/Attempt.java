@@ -2,8 +2,6 @@ package coterie.internal.transport;
 
 import coterie.internal.Loop;
 import coterie.internal.Problem;
-import coterie.internal.compat.Feature;
-import coterie.internal.compat.OlderNodes;
 import java.util.Set;
 
 /**
@@ -24,9 +22,6 @@ final class Attempt {
   private final long createdAt = System.nanoTime();
   private final Loop.Timer timer;
   private long connectTimeout = Long.MAX_VALUE;
-  private boolean sendsClientId;
-  private boolean namesSender;
-  private boolean omitsOptional;
   private boolean isAlone;
   private Flight flight;
   private boolean mayArrive;
@@ -48,11 +43,6 @@ final class Attempt {
     lane = request.lane();
     isAlone = !lane.batches();
     endpoint = transport.endpoint(node);
-    sendsClientId = transport.identifies(request)
-        && !transport.fallbacks().isMissing(Feature.CLIENT_ID.at(node));
-    namesSender = request.sender() != null && transport.options().failsOverQuickly()
-        && !transport.fallbacks().isMissing(Feature.CLIENT_ID.at(node))
-        && !transport.fallbacks().isMissing(Feature.SENDER.at(node));
     timer = transport.loop().timer(this::onTime);
     timer.setAt(earlier(createdAt + this.silence, deadline));
     endpoint.submit(this);
@@ -107,9 +97,7 @@ final class Attempt {
   Request board(Flight next) {
     flight = next;
     request.shortenTimeout(deadline - System.nanoTime());
-    var sent = sendsClientId ? transport.withClientId(request) : request;
-    sent = namesSender ? sent.copy().option("instance", request.sender()) : sent;
-    return omitsOptional ? sent.without(request.optional()) : sent;
+    return transport.identify(request);
   }
 
   /** Returns to the lane and then travels alone, because no node has started the request. */
@@ -119,26 +107,6 @@ final class Attempt {
       flight.leave();
       flight = null;
       endpoint.submit(this);
-    }
-  }
-
-  private void onRefused(Failure failure) {
-    // This check comes first, because the refusal also lists the client id as a known parameter.
-    if (namesSender && OlderNodes.lacksField(failure.error(), "instance")) {
-      transport.fallbacks().markMissing(Feature.SENDER.at(endpoint.node()));
-      namesSender = false;
-      requeue();
-    } else if (sendsClientId && OlderNodes.lacksClientId(failure.error())) {
-      transport.fallbacks().markMissing(Feature.CLIENT_ID.at(endpoint.node()));
-      sendsClientId = false;
-      namesSender = false;
-      requeue();
-    } else if (request.optional() != null && !omitsOptional && failure.is("bad_argument")) {
-      omitsOptional = true;
-      requeue();
-    } else {
-      fail(failure);
-      endpoint.onFailure(failure);
     }
   }
 
@@ -155,7 +123,8 @@ final class Attempt {
       cancel();
       receiver.onAnswer(response);
     } else {
-      onRefused(failure);
+      fail(failure);
+      endpoint.onFailure(failure);
     }
   }
 

@@ -1,7 +1,6 @@
 package coterie.internal.transport;
 
 import coterie.internal.Problem;
-import coterie.internal.compat.Feature;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.LinkedHashSet;
@@ -26,7 +25,7 @@ final class Endpoint {
   private final List<Line> lines = Stream.of(Lane.values())
       .map(lane -> new Line(lane, new LinkedHashSet<>(), new HashSet<>())).toList();
   private boolean scheduled;
-  /** An older node may reset the connection of a batch, so an empty one has to succeed first. */
+  /** A proxy may refuse batches, so an empty one has to succeed first. */
   private boolean acceptsBatches;
   private boolean probing;
   private long nextProbe = System.nanoTime();
@@ -84,12 +83,9 @@ final class Endpoint {
   }
 
   /** Sends calls singly for a while, which also gets them through a proxy that refuses batches. */
-  void onBatchFailed(Failure failure) {
+  void onBatchFailed() {
     acceptsBatches = false;
     nextProbe = System.nanoTime() + PROBE_INTERVAL;
-    if (failure.is("not_found")) {
-      transport.fallbacks().markMissing(Feature.BATCHES.at(node));
-    }
   }
 
   /** Returns a snapshot of the waiting attempts that may use another address. */
@@ -129,8 +125,7 @@ final class Endpoint {
   }
 
   private void probe() {
-    if (!probing && System.nanoTime() - nextProbe >= 0
-        && !transport.fallbacks().isMissing(Feature.BATCHES.at(node))) {
+    if (!probing && System.nanoTime() - nextProbe >= 0) {
       probing = true;
       new Flight(transport, this, List.of(), done -> {
         probing = false;

@@ -1,8 +1,6 @@
 package coterie.internal.transport;
 
 import coterie.internal.Json;
-import coterie.internal.compat.Feature;
-import coterie.internal.compat.OlderNodes;
 import java.io.EOFException;
 import java.net.ProtocolException;
 import java.nio.ByteBuffer;
@@ -20,9 +18,7 @@ public final class EventStream {
   private final Address node;
   private final Request request;
   private final Receiver receiver;
-  private final long timeout;
-  private final long connectTimeout;
-  private Exchange exchange;
+  private final Exchange exchange;
   private Json endLine;
   private long base;
   private long baseAt;
@@ -35,10 +31,9 @@ public final class EventStream {
     this.node = node;
     this.request = request;
     this.receiver = receiver;
-    this.timeout = timeout;
-    this.connectTimeout = connectTimeout;
-    // A stream always tries, because it would otherwise stay anonymous on an upgraded node.
-    open(transport.identifies(request));
+    var reader = new Reader();
+    exchange = new Exchange(transport, node, transport.identify(request), timeout, reader, reader)
+        .connectWithin(connectTimeout);
   }
 
   public Address node() {
@@ -90,21 +85,9 @@ public final class EventStream {
     return exchange.status() == 200;
   }
 
-  private void open(boolean sendsClientId) {
-    var reader = new Reader(sendsClientId);
-    exchange = new Exchange(transport, node,
-        sendsClientId ? transport.withClientId(request) : request, timeout, reader, reader)
-        .connectWithin(connectTimeout);
-  }
-
   private final class Reader implements ResponseParser.Sink, Exchange.Listener {
     private final Bytes line = new Bytes(Bytes.MAX_BODY);
-    private final boolean sendsClientId;
     private boolean hasLines;
-
-    Reader(boolean sendsClientId) {
-      this.sendsClientId = sendsClientId;
-    }
 
     @Override
     public void take(ByteBuffer bytes) throws ProtocolException {
@@ -126,13 +109,7 @@ public final class EventStream {
         receiver.onFailure(
             Failure.ofCut(node, new EOFException("the stream closed unexpectedly"), true));
       } else {
-        var failure = Failure.ofStatus(node, response).forRequest(node, request);
-        if (sendsClientId && OlderNodes.lacksClientId(failure.error())) {
-          transport.fallbacks().markMissing(Feature.CLIENT_ID.at(node));
-          open(false);
-        } else {
-          receiver.onFailure(failure);
-        }
+        receiver.onFailure(Failure.ofStatus(node, response).forRequest(node, request));
       }
     }
 
@@ -149,9 +126,6 @@ public final class EventStream {
     private void onLine(byte[] text) throws ProtocolException {
       var event = new Response(200, Map.of(), text).json();
       Bytes.require(event != null && event.has("type"), "a line is not an event");
-      if (sendsClientId && !hasLines) {
-        transport.fallbacks().markPresent(Feature.CLIENT_ID.at(node));
-      }
       hasLines = true;
       transport.onAnswer(node);
       if (!event.text("type").equals("end")) {

@@ -3,7 +3,6 @@ package coterie.internal.transport;
 import coterie.internal.Json;
 import coterie.internal.Problem;
 import coterie.internal.Promise;
-import coterie.internal.compat.OlderNodes;
 import java.io.IOException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BiConsumer;
@@ -128,21 +127,17 @@ public record Failure(Problem error, Kind kind, long pause, boolean committed) {
     return is("no_token") ? safe(error) : this;
   }
 
-  /** Returns a failure that explains why the node does not know the request, if so. */
+  /** Replaces a not_found that the caller would mistake for a missing resource. */
   Failure forRequest(Address node, Request request) {
-    if (OlderNodes.lacksField(error, "rewind")) {
-      return safe(new Problem("unavailable",
-          "only the managed node can rewind this cursor: wait until it responds", error));
+    if (error.needsHigherLevel()) {
+      return new Failure(new Problem("unavailable", error.getMessage(), error, error.document()),
+          Kind.FINAL, 0, committed);
     }
-    if (Routes.isOptional(request.route())) {
-      return this;
-    }
-    // Otherwise, a wrong prefix would look like a missing key.
-    if (!node.prefix().isEmpty() && OlderNodes.lacksRoute(error) && request.feature() == null) {
+    if (!node.prefix().isEmpty() && is("not_found")
+        && error.getMessage().startsWith("there is no such route")) {
       return new Failure(new Problem("bad_answer", "the node at " + node + " has no route for "
           + request + ": check that a proxy removes the path prefix", error), Kind.FINAL, 0);
     }
-    return OlderNodes.asUnsupported(error, request.feature(), request.featureVersion(),
-        !request.onlyReads()).map(lack -> new Failure(lack, Kind.FINAL, 0, committed)).orElse(this);
+    return this;
   }
 }

@@ -5,7 +5,6 @@ import coterie.internal.Loop;
 import coterie.internal.Problem;
 import coterie.internal.Promise;
 import coterie.internal.Threads;
-import coterie.internal.compat.Feature;
 import java.util.concurrent.TimeUnit;
 
 /**
@@ -134,7 +133,7 @@ public final class Feed implements Receiver {
         transport.addresses().onCutOff(attempts.node(), move);
       }
       if (request.followsState() && !request.requiresQuorum()) {
-        transport.fallbacks().announce(Feature.QUORUM);
+        transport.fallbacks().announce(Fallbacks.Kind.NO_QUORUM);
         transport.fallbacks().atNextCheck(recheck);
       }
     }

@@ -19,7 +19,7 @@ final class Flight implements Exchange.Listener {
   private int responses;
   private boolean over;
 
-  /** Sends the items. Without any, it only finds out whether the node accepts batches. */
+  /** Sends the items. Without any, it only finds out whether the address accepts batches. */
   Flight(Transport transport, Endpoint endpoint, List<Attempt> items,
       Consumer<Flight> onFinished) {
     this.endpoint = endpoint;
@@ -80,13 +80,13 @@ final class Flight implements Exchange.Listener {
   public void onFailure(Failure failure) {
     finish();
     if (isBatch() && (items.isEmpty() || !failure.isTooLarge())) {
-      endpoint.onBatchFailed(failure);
+      endpoint.onBatchFailed();
     }
     if (!items.isEmpty()) {
       endpoint.onFailure(failure);
     }
-    // These two refusals concern only the batch, of which no item has started.
-    boolean splits = isBatch() && (failure.is("not_found") || failure.isTooLarge());
+    // This refusal concerns only the batch, of which no item has started.
+    boolean splits = isBatch() && failure.isTooLarge();
     items.forEach(splits ? Attempt::requeue : item -> item.fail(failure));
   }
 

@@ -2,7 +2,6 @@ package coterie.internal.transport;
 
 import coterie.internal.Json;
 import coterie.internal.Threads;
-import coterie.internal.compat.OlderNodes;
 import java.io.ByteArrayOutputStream;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -42,12 +41,8 @@ public final class Request {
   private boolean followsMajority;
   private boolean requiresQuorum;
   private Long resentAfter;
-  private String optional;
   private String instance;
-  private String sender;
   private String sessionFeature;
-  private String feature;
-  private String featureVersion;
   private Address node;
   private Lane lane;
   /** The nanoseconds within which the node should respond, or 0. */
@@ -115,12 +110,6 @@ public final class Request {
       headSize += out.length() + (previous == null ? name.length() + 2 : -previous.length());
     }
     return this;
-  }
-
-  /** Adds a parameter that is omitted if a node refuses the request with bad_argument. */
-  public Request optional(String name, Object value) {
-    optional = name;
-    return option(name, value);
   }
 
   public Request header(String name, String value) {
@@ -199,18 +188,6 @@ public final class Request {
     return exactlyOnce();
   }
 
-  /** Names a feature that nodes before 0.4.0 lack, for the error if one refuses this request. */
-  public Request requiring(String name) {
-    return requiring(name, OlderNodes.SESSIONS_VERSION);
-  }
-
-  /** Does the same for a feature that nodes before the given version lack. */
-  public Request requiring(String name, String version) {
-    feature = name;
-    featureVersion = version;
-    return this;
-  }
-
   /** Sets whether the cluster may forget the idempotency key once the write is acknowledged. */
   public Request automaticKey(boolean isAutomatic) {
     automaticKey = isAutomatic;
@@ -255,21 +232,21 @@ public final class Request {
     return this;
   }
 
-  /** Sends the client's id to nodes that accept it. */
+  /** Sends the client's id, unless sessions are disabled. */
   public Request identified() {
     identified = true;
     return this;
   }
 
-  /** Sends the client's id and this instance name to nodes that accept them. */
+  /** Sends the client's id and this instance name, unless sessions are disabled. */
   public Request identifiedAs(String name) {
     instance = name;
     return identified();
   }
 
-  /** Names the sending instance to nodes that accept it, unless the name is too long for them. */
+  /** Names the sending instance, unless sessions are disabled or the name is too long for nodes. */
   public Request sentBy(String name) {
-    sender = utf8(name).length <= MAX_SENDER ? name : null;
+    instance = utf8(name).length <= MAX_SENDER ? name : null;
     return this;
   }
 
@@ -283,15 +260,7 @@ public final class Request {
     copy.responseTime = responseTime;
     copy.body = body;
     copy.automaticKey = automaticKey;
-    copy.feature = feature;
-    copy.featureVersion = featureVersion;
     copy.requiresQuorum = requiresQuorum;
-    return copy;
-  }
-
-  Request without(String option) {
-    var copy = copy();
-    copy.query.remove(option);
     return copy;
   }
 
@@ -365,28 +334,12 @@ public final class Request {
     return requiresQuorum;
   }
 
-  String optional() {
-    return optional;
-  }
-
   String instance() {
     return instance;
   }
 
-  String sender() {
-    return sender;
-  }
-
   public String sessionFeature() {
     return sessionFeature;
-  }
-
-  String feature() {
-    return feature;
-  }
-
-  String featureVersion() {
-    return featureVersion;
   }
 
   boolean onlyReads() {

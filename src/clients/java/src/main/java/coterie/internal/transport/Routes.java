@@ -10,9 +10,6 @@ final class Routes {
   private static final Set<String> LOCAL = Set.of("GET status", "GET members", "GET events",
       "GET directories", "GET plugins", "GET journals/", "GET instance-cursors/", "POST schedule",
       "POST messages/", "PUT caches/", "DELETE caches/", "DELETE views", "GET index-feeds/");
-  /** The routes that an older node may lack without failing the call. */
-  private static final Set<String> OPTIONAL =
-      Set.of("batch", "sessions", "leases/caches", "leases/caches/");
   /** A member that every successful response has. */
   private static final Map<String, String> MEMBERS = new HashMap<>();
 
@@ -22,7 +19,7 @@ final class Routes {
         "GET instances", "GET events", "GET tokens", "POST questions/", "POST leases/caches",
         "GET index-feeds/");
     returns("revision", "PUT values/", "DELETE values/", "POST transactions");
-    returns("ids", "POST queues/", "POST queue-batches/", "POST journals/");
+    returns("ids", "POST queue-batches/", "POST journal-batches/");
     returns("count", "POST entries/", "POST aside/", "DELETE aside/", "DELETE queue-keys/",
         "GET cursors/", "DELETE runs/");
     returns("name", "GET locks/", "GET queues/");
@@ -40,17 +37,12 @@ final class Routes {
     returns("position", "GET session/cursors/", "POST session/cursors/", "GET instance-cursors/");
     returns("passive", "GET instances/");
     returns("sets", "GET plugins");
-    returns("lease", "POST leases/caches/");
   }
 
   private Routes() { }
 
   static boolean isLocal(String method, String route) {
     return LOCAL.contains(method + " " + route);
-  }
-
-  static boolean isOptional(String route) {
-    return OPTIONAL.contains(route);
   }
 
   /** Returns whether a successful response has what a node returns for this route. */

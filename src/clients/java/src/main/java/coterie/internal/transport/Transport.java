@@ -6,7 +6,6 @@ import coterie.internal.Problem;
 import coterie.internal.ProcessIdentity;
 import coterie.internal.Promise;
 import coterie.internal.Threads;
-import coterie.internal.compat.Fallbacks;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
@@ -189,12 +188,13 @@ public final class Transport {
     return endpoints.computeIfAbsent(node, absent -> new Endpoint(this, node));
   }
 
-  boolean identifies(Request request) {
-    return request.isIdentified() && options.failsOverQuickly();
-  }
-
-  Request withClientId(Request request) {
-    return request.copy().option("client", clientId).option("instance", request.instance());
+  /** Returns the request with the client's id and instance name, if it should carry them. */
+  Request identify(Request request) {
+    if (!options.failsOverQuickly() || !request.isIdentified() && request.instance() == null) {
+      return request;
+    }
+    return request.copy().option("client", request.isIdentified() ? clientId : null)
+        .option("instance", request.instance());
   }
 
   public Address after(Address node) {
