@@ -31,7 +31,7 @@ import org.junit.jupiter.api.function.Executable;
 abstract class Kit {
   static final Path FOLDER = Path.of(System.getenv("FOLDER"));
   static final Duration LONG = Duration.ofSeconds(60);
-  static final String ODD = "../a//b?c=%41&d+e #\u00e4\ud83d\ude00";
+  static final String ODD = "../a//b?c=%41&d+e *~#\u00e4\ud83d\ude00";
   static final byte[] BINARY = {0, -1, 10, -128};
   private static final BufferedReader DRIVER =
       new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));

@@ -29,6 +29,23 @@ import org.junit.jupiter.api.function.Executable;
 /** The calls for values, messages and administration that no conformance scenario makes. */
 final class ServicesTest extends Fixture {
   @Test
+  void similarNamesStayDistinctInSingleRequestsAndBatches() {
+    var values = a.values();
+    var keys = Stream.of(" ", "+", "%20", "%2B", "*", "?", "~")
+        .map(one -> "a b+*~/" + one).toList();
+    keys.forEach(key -> values.put(key, key));
+    // A listing returns the names as the node has decoded them.
+    assertEquals(keys.stream().sorted().map(key -> List.of(key, key)).toList(),
+        values.list("a b+*~/").map(value -> List.of(value.key(), value.text())).toList());
+    var many = IntStream.range(0, 200).mapToObj(i -> keys.get(i % keys.size())).toList();
+    assertEquals(many, many.stream().map(values::getAsync).toList().stream()
+        .map(found -> found.join().orElseThrow().text()).toList());
+    for (var half : List.of("\ud83d", "\ude00")) {
+      assertThrows(IllegalArgumentException.class, () -> values.get("a b+*~/" + half));
+    }
+  }
+
+  @Test
   void valuesOfAnyNameAndBytesArePutComparedAndRemoved() {
     var values = a.values();
     long revision = values.put(ODD, BINARY);

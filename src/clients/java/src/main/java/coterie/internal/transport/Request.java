@@ -3,11 +3,11 @@ package coterie.internal.transport;
 import coterie.internal.Json;
 import coterie.internal.Threads;
 import java.io.ByteArrayOutputStream;
+import java.net.URLEncoder;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.HexFormat;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -73,6 +73,10 @@ public final class Request {
 
   /** Unlike getBytes, this does not make a question mark of half a character. */
   public static byte[] utf8(String text) {
+    return wellFormed(text).getBytes(StandardCharsets.UTF_8);
+  }
+
+  private static String wellFormed(String text) {
     for (int i = 0; i < text.length(); i++) {
       char c = text.charAt(i);
       if (Character.isSurrogate(c)
@@ -80,32 +84,20 @@ public final class Request {
         throw new IllegalArgumentException("cannot encode a string with an unpaired surrogate");
       }
     }
-    return text.getBytes(StandardCharsets.UTF_8);
+    return text;
   }
 
   /** Returns whether a node can receive this string as a request's only long parameter. */
   public static boolean fitsInQuery(String text) {
     return StandardCharsets.UTF_8.newEncoder().canEncode(text)
-        && percentEncode(text).length() <= MAX_PARAMETER;
-  }
-
-  private static String percentEncode(String text) {
-    var out = new StringBuilder();
-    for (byte b : utf8(text)) {
-      if (b > 0 && Character.isLetterOrDigit(b) || "-._/".indexOf(b) >= 0) {
-        out.append((char) b);
-      } else {
-        out.append('%').append(HexFormat.of().toHexDigits(b));
-      }
-    }
-    return out.toString();
+        && URLEncoder.encode(text, StandardCharsets.UTF_8).length() <= MAX_PARAMETER;
   }
 
   /** Null leaves it out. */
   public Request option(String name, Object value) {
     if (value != null) {
       var text = value instanceof Duration span ? Long.toString(span.toMillis()) : value.toString();
-      var out = percentEncode(text);
+      var out = URLEncoder.encode(wellFormed(text), StandardCharsets.UTF_8);
       var previous = query.put(name, out);
       headSize += out.length() + (previous == null ? name.length() + 2 : -previous.length());
     }
@@ -423,6 +415,6 @@ public final class Request {
 
   @Override
   public String toString() {
-    return method + " " + route + query.getOrDefault("name", "");
+    return method + " " + route + query.getOrDefault("name", "").replace("%2F", "/");
   }
 }
