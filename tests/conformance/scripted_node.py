@@ -22,7 +22,6 @@ STATE = "GET instances"
 STATUS, PUBLISH, INVALIDATE, LEASES = "GET status", "POST messages", "DELETE caches", "POST leases/caches"
 EPOCH = "2026-01-01T00:00:00Z"
 LEVEL = 9  # This is the lowest feature level that the clients support.
-OLDER_OUTCOMES = {"again": "retry", "failed": "reject", "back": "requeue"}
 
 
 def delivery(ticket: str, queue: str = "q", entry: int = 1) -> dict[str, Any]:
@@ -159,7 +158,7 @@ class ScriptedNode:
         """Returns the outcome that the client has reported for each ticket."""
         reported = [result for request in self.seen(RESULTS) for result in request.json["results"]]
         reported += [one.json for one in self.seen("POST results") + self.seen(RUN_RESULT)]
-        return {result["ticket"]: OLDER_OUTCOMES.get(result.get("what"), result.get("what")) for result in reported}
+        return {result["ticket"]: result.get("what") for result in reported}
 
     def wait_result(self, ticket: str) -> str:
         self.until(lambda: ticket in self.results(), f"the result of {ticket}")

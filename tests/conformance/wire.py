@@ -71,7 +71,7 @@ class Request:
         self.connection, self.path, self.headers, self.body, self.batch = connection, url.path, headers, body, batch
         self.route = f"{method} {url.path.partition('/v1/')[2].rstrip('/')}"
         self.query = dict(parse_qsl(url.query))
-        self.is_list = self.route in LIST_ROUTES or "batch" in self.query
+        self.is_list = self.route in LIST_ROUTES
         self.route = LIST_ROUTES.get(self.route, self.route)
         self.handle, self.sequence, self.idempotency_key = (headers.get(name) for name in ("coterie-session", "coterie-sequence", "idempotency-key"))
         self.number = int(self.sequence.split()[0]) if self.sequence else None
