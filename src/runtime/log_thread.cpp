@@ -1,5 +1,6 @@
 #include "runtime/log_thread.hpp"
 
+#include <csignal>
 #include <utility>
 
 #include <fmt/format.h>
@@ -7,6 +8,16 @@
 #include "threads/callbacks.hpp"
 
 namespace coterie::runtime {
+
+namespace {
+/// The library decides when to log, so a log collector that has exited must not kill the application.
+void block_sigpipe() {
+  sigset_t pipe;
+  ::sigemptyset(&pipe);
+  ::sigaddset(&pipe, SIGPIPE);
+  ::pthread_sigmask(SIG_BLOCK, &pipe, nullptr);
+}
+}  // namespace
 
 log_thread::log_thread(const signal_mask& signals, sink f, const void* node, std::size_t max_bytes)
     : signals_(signals), sink_(std::move(f)), node_(node), max_bytes_(max_bytes) {
@@ -39,6 +50,7 @@ void log_thread::run() {
     lock.unlock();
     {
       const signal_mask_scope mask(signals_);
+      block_sigpipe();
       for (const auto& line : all) call(line);
     }
     lock.lock();

@@ -64,9 +64,10 @@ class observed_masks {
   auto recorder(const char* kind) {
     return [this, kind](const auto&...) { record(kind); };
   }
-  /// Waits until this kind of code has run, and checks all its masks.
-  void check(const std::string& kind, const signal_set& expected) {
+  /// Waits until this kind of code has run, and checks all its masks. The log function also has SIGPIPE blocked.
+  void check(const std::string& kind, signal_set expected) {
     INFO(kind);
+    if (kind == "log") expected.insert(SIGPIPE);
     REQUIRE(eventually([&] { return !of(kind).empty(); }));
     CHECK(of(kind) == std::set<signal_set>{expected});
   }
