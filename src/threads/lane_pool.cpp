@@ -14,10 +14,6 @@ lane_pool::lane_pool(const signal_mask& signals, std::size_t shared_slots, std::
 
 bool lane_pool::has_slot_for(const lane& l) const { return l.running == 0 || free_slots_ > 0; }
 
-void lane_pool::take_slot(lane& l) {
-  if (l.running++ > 0) --free_slots_;
-}
-
 void lane_pool::free_slot(lanes::iterator it) {
   if (--it->second.running > 0)
     ++free_slots_;
@@ -30,10 +26,22 @@ void lane_pool::post(const void* lane_id, std::function<void()> task) {
   if (is_stopped_) return;
   const auto it = lanes_.try_emplace(lane_id).first;
   if (!has_slot_for(it->second)) return it->second.waiting.push_back(std::move(task));
-  take_slot(it->second);
+  start(it, std::move(task));
+}
+
+// Each task goes through the pool's queue, so that the lanes also take turns if the process cannot start more threads.
+void lane_pool::start(lanes::iterator it, std::function<void()> task) {
+  if (it->second.running++ > 0) --free_slots_;
   try {
-    threads_.post(
-        [self = shared_from_this(), it, task = std::move(task)]() mutable { self->work(it, std::move(task)); });
+    threads_.post([self = shared_from_this(), it, task = std::move(task)]() mutable {
+      try {
+        std::exchange(task, nullptr)();
+      } catch (...) {  // pthread_exit() is unwinding the thread.
+        self->finish(it);
+        throw;
+      }
+      self->finish(it);
+    });
   } catch (...) {
     free_slot(it);
     throw;
@@ -47,25 +55,16 @@ lane_pool::lanes::iterator lane_pool::next_after(const void* lane_id) {
   return it != lanes_.end() ? it : std::find_if(lanes_.begin(), lanes_.end(), can_start);
 }
 
-// A task frees one slot, so its thread suffices for the one task that can start next.
-void lane_pool::work(lanes::iterator it, std::function<void()> task) {
-  for (;;) {
-    try {
-      std::exchange(task, nullptr)();
-    } catch (...) {  // pthread_exit() is unwinding the thread.
-      const std::scoped_lock lock(mutex_);
-      free_slot(it);
-      throw;
-    }
-    const std::scoped_lock lock(mutex_);
-    const auto* finished = it->first;
-    free_slot(it);
-    it = next_after(finished);
-    if (it == lanes_.end()) return;
-    take_slot(it->second);
-    task = std::move(it->second.waiting.front());
-    it->second.waiting.pop_front();
-  }
+// A task frees one slot, so at most one other can start.
+void lane_pool::finish(lanes::iterator it) {
+  const std::scoped_lock lock(mutex_);
+  const auto* finished = it->first;
+  free_slot(it);
+  it = next_after(finished);
+  if (it == lanes_.end()) return;
+  auto task = std::move(it->second.waiting.front());
+  it->second.waiting.pop_front();
+  start(it, std::move(task));
 }
 
 bool lane_pool::stop(std::chrono::milliseconds timeout) noexcept {

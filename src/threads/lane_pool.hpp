@@ -18,7 +18,7 @@ namespace coterie::runtime {
 /// The class is thread-safe, and a shared_ptr must own it.
 class lane_pool : public std::enable_shared_from_this<lane_pool> {
  public:
-  /// The tasks run with `signals` blocked. A thread ends when it has had no task for `idle_timeout`.
+  /// The tasks run with `signals` blocked. All threads but one end when they have had no task for `idle_timeout`.
   lane_pool(const signal_mask& signals, std::size_t shared_slots, std::chrono::milliseconds idle_timeout);
 
   /// Runs `task`, which must not throw, as soon as its lane has a slot for it. Any address can identify a lane.
@@ -35,10 +35,10 @@ class lane_pool : public std::enable_shared_from_this<lane_pool> {
   using lanes = std::map<const void*, lane>;
 
   bool has_slot_for(const lane&) const;
-  void take_slot(lane&);
+  void start(lanes::iterator, std::function<void()> task);
   void free_slot(lanes::iterator);
   lanes::iterator next_after(const void* lane_id);
-  void work(lanes::iterator, std::function<void()> task);
+  void finish(lanes::iterator);
 
   std::mutex mutex_;
   lanes lanes_;  // Each of them has a running or a waiting task.

@@ -53,7 +53,9 @@ void run_pool::work(const std::shared_ptr<state>& p) {
     ++s.idle;
     if (s.idle == s.alive && s.queue.empty()) s.ended.notify_all();
     const auto is_needed = [&] { return s.stopping || !s.queue.empty(); };
-    s.idle_timeout ? void(s.wake.wait_for(lock, *s.idle_timeout, is_needed)) : s.wake.wait(lock, is_needed);
+    if (s.idle_timeout) s.wake.wait_for(lock, *s.idle_timeout, is_needed);
+    // The last thread stays, because the process may be unable to start another one later.
+    if (!s.idle_timeout || s.alive == 1) s.wake.wait(lock, is_needed);
     --s.idle;
     if (s.stopping) break;
     if (s.queue.empty()) return retire(s, lock);

@@ -28,7 +28,7 @@ class run_pool {
 
   /// From now on at most so many.
   void limit(std::size_t max_threads);
-  /// Makes each thread end when it has had no work for this long. Call it before the first post().
+  /// Makes each thread but one end when it has had no work for this long. Call it before the first post().
   void end_idle_threads(std::chrono::milliseconds after) { state_->idle_timeout = after; }
   /// Runs f soon; it must not throw. Dropped after stop().
   void post(std::function<void()> f);

@@ -4,6 +4,7 @@
 #include <array>
 #include <atomic>
 #include <chrono>
+#include <latch>
 #include <memory>
 #include <semaphore>
 
@@ -57,15 +58,21 @@ TEST_CASE("a lane always runs one task, and the lanes take turns for the shared 
   CHECK(pool->stop(coterie::test::patience));
 }
 
-TEST_CASE("the idle threads of a lane_pool end, and later tasks get new ones") {
+TEST_CASE("the idle threads of a lane_pool end except for one, and later tasks get new ones") {
   static std::atomic<int> ended = 0;
   struct thread_end {
     ~thread_end() { ++ended; }
   };
   const auto pool = std::make_shared<lane_pool>(coterie::runtime::signal_mask::all(), 4, 1ms);
   for (int round = 1; round <= 3; ++round) {
-    pool->post(&ended, [] { static thread_local const thread_end counter; });
-    REQUIRE(eventually([] { return ended.load(); }, round));
+    const auto running = std::make_shared<std::latch>(3);
+    for (int task = 0; task < 3; ++task)
+      pool->post(&ended, [running] {
+        static thread_local const thread_end counter;
+        running->count_down();
+        eventually([&] { return running->try_wait(); });
+      });
+    REQUIRE(eventually([] { return ended.load(); }, coterie::test::at_least(2 * round)));
   }
   CHECK(pool->stop(coterie::test::patience));
 }
