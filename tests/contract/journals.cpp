@@ -148,6 +148,17 @@ TEST_CASE("a raised limit applies at a node that is behind when the leader fails
   w.add(behind, std::string(5'000, 'x'));
 }
 
+TEST_CASE("a stop commits the appends that wait behind one that is too long") {
+  journal_nodes w(3);
+  const auto leader = w.leader().value(), stopping = (leader + 1) % 3;
+  w.calls(stopping, {wire::append_journal{"orders", "", {{"refused", std::string(2'048, 'x')}}},
+                     wire::append_journal{"orders", "", {{"kept", "m"}}}, wire::stop_node{}});
+  w.run(2s);
+  const auto entries = w.read(leader, 0).list;
+  REQUIRE(entries.size() == 1);
+  CHECK(entries[0].type == "kept");
+}
+
 TEST_CASE("without a quorum, an append that is too long fails promptly with limit") {
   journal_nodes w(3);
   const auto alone = (w.leader().value() + GENERATE(0u, 1u)) % 3;

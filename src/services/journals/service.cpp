@@ -92,7 +92,7 @@ void journal_service::enter(work_stage stage) {
   if (stage == work_stage::stopping) calls.begin_stop();
 }
 
-pending_work journal_service::pending(work_stage) const { return {.local = !calls.idle()}; }
+pending_work journal_service::pending(work_stage) const { return {.local = !calls.idle() || appends.waits()}; }
 
 void journal_service::announce(const machine::happening& h) {
   visit_in(machine::journal_happenings(), h,
