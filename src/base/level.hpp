@@ -167,6 +167,8 @@ inline constexpr feature_level awaited_leaves = 9;
 
 /// Data directories have stored format 13.
 inline constexpr feature_level format_13 = 10;
+/// A node's farewell covers every invalidation that it has accepted.
+inline constexpr feature_level exact_farewells = 10;
 }  // namespace level_with
 
 }  // namespace coterie

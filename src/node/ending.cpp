@@ -41,6 +41,7 @@ void ending::begin(call_id id, end_wanted how, duration timeout) {
   }
   ctx_.end = how;
   now_ = state{.call = id, .deadline = ctx_.now.steady + std::max(timeout, min_timeout)};
+  now_->caller_gives_up = ctx_.now.steady + timeout;
   divide_time();
   if (!leaving) all_.members.say_stopping(ctx_.now);
   if (all_.session.epoch()) all_.outbox.submit_quietly(machine::set_activity{false, true});
@@ -115,6 +116,7 @@ void ending::complete_announced_stop(call_id id, duration timeout) {
   now_->lingers_until.reset();
   const auto patience = std::max(timeout, min_timeout);
   now_->deadline = ctx_.now.steady + patience;
+  now_->caller_gives_up = ctx_.now.steady + timeout;
   all_.leader.executor.offer_vote_until(ctx_.now.steady + patience / 2);
 }
 
@@ -212,9 +214,11 @@ bool ending::completes_farewell() {
     // An invalidation without a digest has no weight, so a farewell would not show that it is missing.
     if (bus.has_all_digests()) leaving ? all_.members.prepare_to_leave(ctx_.now) : all_.members.say_farewell(ctx_.now);
     // A peer clears its caches if the leave overtakes the farewell, or the exit overtakes the last invalidations.
-    now_->lingers_until = (leaving ? now : bus.last_sent()) + all_.members.spread_time();
+    const auto has_spread = (leaving ? now : bus.last_sent()) + all_.members.spread_time();
+    // This wait must not make the call time out, so it gets at most half of the remaining time.
+    now_->lingers_until = std::min(has_spread, now + (now_->caller_gives_up - now) / 2);
   }
-  return now >= std::min(*now_->lingers_until, now_->deadline) || !has_peer();
+  return now >= *now_->lingers_until || !has_peer();
 }
 
 // If all voters have only announced their stops, as during a reload of all machines, the leader stays.

@@ -51,6 +51,7 @@ class ending {
     bool is_reversible = false;
     instant deadline, votes_until{}, drain_until{}, next_removal = instant::min();
     instant led_by_others = instant::min();  // at the latest, while it waits to hand its vote on
+    instant caller_gives_up{};               // This is before the deadline if the call's timeout is very short.
     std::optional<instant> lingers_until{};  // It is set at the farewell.
   };
   /// The announcements of a node that keeps serving. They are answered when its leadership or its vote has moved.
