@@ -2,9 +2,11 @@
 
 import inspect
 import os
+import pickle
 import re
 import subprocess
 from datetime import datetime, timedelta, timezone
+from typing import Any
 
 import pytest
 from pytest import raises
@@ -13,6 +15,7 @@ import coterie
 from coterie import (
     Add, Admin, Cache, Channel, Cluster, EntryFilter, Jobs, Journal, NewTask, Queue, QueueOptions,
     Values)
+from coterie._core.common.shapes import parse
 from support import PATIENCE, beside, take
 
 # These calls do the work of each command. Every option of the command must be a parameter of one.
@@ -119,6 +122,19 @@ async def test_asyncio_takes_and_returns_an_idempotency_key(nodes, name):
         assert (await queue.add_if_absent("m", idempotency_key="k/0")).id == entry
         assert await queue.add_all(["m"], idempotency_key="k") == [entry]
         assert (await queue.entry(entry)).idempotency_key == "k/0"
+
+
+@pytest.mark.parametrize("record, stored", [
+    (NewTask("m", idempotency_key="k"), {"key": "k"}),
+    (QueueOptions(backoff=2, max_bytes=3), {"pause": 2, "most_bytes": 3}),
+    (coterie.Invalidated(tag="t"), {"mark": "t"}),
+    (coterie.Token("t", "read", ["p"], None), {"names": ["p"]}),
+    (parse(coterie.EntryStatus, {"key": "k"}), {"key": "k"}),
+    (parse(coterie.QueueInfo, {"due": 1, "aside": 2}), {"due": 1, "aside": 2})])
+def test_a_pickle_has_the_field_names_of_version_1(record: object, stored: dict[str, Any]) -> None:
+    state: Any = record.__reduce_ex__(pickle.HIGHEST_PROTOCOL)[2]
+    assert state.items() >= stored.items() and len(state) == len(vars(record))
+    assert vars(pickle.loads(pickle.dumps(record))) == vars(record)
 
 
 def test_a_job_has_a_backoff(node):

@@ -6,13 +6,31 @@ import json
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from enum import Enum
-from typing import TYPE_CHECKING, Any, Literal, Optional, Sequence, Union
+from typing import TYPE_CHECKING, Any, ClassVar, Literal, Optional, Sequence, Union
 
 from ._outcomes import Failure, PastAttempt
 from .errors import BadArgument
 
 # An argument that is a duration takes a number of seconds or a timedelta.
 Duration = Union[float, timedelta]
+
+
+class _Renamed:
+    """A record with fields that have other names in the API's JSON, and in pickles.
+
+    Pickles are stored data, e.g. in Django's cache, which processes of several versions share.
+    """
+
+    if TYPE_CHECKING:  # At run time, the annotation would count as a field.
+        _STORED_NAMES: ClassVar[dict[str, str]]
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {self._STORED_NAMES.get(name, name): value for name, value in vars(self).items()}
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        fields = {stored: name for name, stored in self._STORED_NAMES.items()}
+        vars(self).update((fields.get(name, name), value) for name, value in state.items())
+
 
 # ---- locks and elections
 
@@ -228,8 +246,10 @@ Change = Union[Value, Removed, Reset, Listed]
 
 
 @dataclass(frozen=True)
-class NewTask:
+class NewTask(_Renamed):
     """An entry for `Queue.add_all` or Enqueue. Its fields match the arguments of `Queue.add`."""
+
+    _STORED_NAMES = {"idempotency_key": "key"}
 
     message: Union[str, bytes]
     type: Optional[str] = None
@@ -245,7 +265,7 @@ class NewTask:
 
 
 @dataclass(frozen=True)
-class QueueEntry:
+class QueueEntry(_Renamed):
     """An entry of a work queue.
 
     `attempt` starts at 1 and increases after each failure. `error` is the reason for the last
@@ -253,6 +273,8 @@ class QueueEntry:
     worker has the entry. `traceparent` is the producer's W3C trace context. If `binary` is True,
     `message` consists of hexadecimal digits; use `body`.
     """
+
+    _STORED_NAMES = {"idempotency_key": "key"}
 
     id: int
     queue: str
@@ -398,7 +420,7 @@ class WorkerInfo:
 
 
 @dataclass(frozen=True)
-class QueueOptions:
+class QueueOptions(_Renamed):
     """The cluster-wide options of a queue. A field left as None uses its default.
 
     An entry is dead-lettered after `attempts` failures (default: 10). The retry backoff doubles
@@ -409,6 +431,10 @@ class QueueOptions:
     reports a warning if the queue is longer than `warn_length` (100,000) or an entry has been ready
     for longer than `warn_age` (1 h).
     """
+
+    _STORED_NAMES = {
+        "backoff": "pause", "max_backoff": "longest_pause", "dedup_window": "key_window",
+        "max_entries": "most_entries", "max_bytes": "most_bytes"}
 
     attempts: Optional[int] = None
     backoff: Optional[float] = None
@@ -434,7 +460,7 @@ class QueueOptions:
 
 
 @dataclass(frozen=True)
-class QueueInfo:
+class QueueInfo(_Renamed):
     """The statistics and options of a queue.
 
     `ready`, `blocked`, `delayed`, `active` and `dead` count the entries in each state, and `length`
@@ -444,6 +470,9 @@ class QueueInfo:
     `finished` counts the entries that are kept for the result TTL. Only `Queue.info` fills in
     `workers`.
     """
+
+    _STORED_NAMES = {"ready": "due", "blocked": "behind", "delayed": "later", "active": "taken",
+                     "dead": "aside"}
 
     name: str
     length: int
@@ -611,11 +640,13 @@ class Answer:
 
 
 @dataclass(frozen=True)
-class Invalidated:
+class Invalidated(_Renamed):
     """A cache watch event that tells you to evict entries from your local cache.
 
     Evict the entry named in `key`, or all entries with `tag`.
     """
+
+    _STORED_NAMES = {"tag": "mark"}
 
     key: Optional[str] = None
     tag: Optional[str] = None
@@ -921,8 +952,10 @@ class Event:
 
 
 @dataclass(frozen=True)
-class Token:
+class Token(_Renamed):
     """An API token that is limited to `prefixes`, and expires at the time `ends`."""
+
+    _STORED_NAMES = {"prefixes": "names"}
 
     id: str
     role: str

@@ -11,24 +11,12 @@ from typing import (
     Any, Callable, Dict, TypeVar, Union, get_args, get_origin, get_type_hints, overload)
 
 from ...errors import BadArgument
-from ...records import (
-    Duration, Guard, Invalidated, NewTask, QueueEntry, QueueInfo, QueueOptions, Token)
+from ...records import Duration, Guard
 
 Json = Dict[str, Any]
 T = TypeVar("T")
 
 _ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
-
-# These fields have another name in the API's JSON.
-_JSON_KEYS: dict[type, dict[str, str]] = {
-    NewTask: {"idempotency_key": "key"},
-    QueueEntry: {"idempotency_key": "key"},
-    QueueOptions: {"backoff": "pause", "max_backoff": "longest_pause", "dedup_window": "key_window",
-                   "max_entries": "most_entries", "max_bytes": "most_bytes"},
-    QueueInfo: {"ready": "due", "blocked": "behind", "delayed": "later", "active": "taken",
-                "dead": "aside"},
-    Invalidated: {"tag": "mark"},
-    Token: {"prefixes": "names"}}
 
 
 @overload
@@ -110,7 +98,7 @@ def encoded(members: Json) -> bytes:
 @functools.lru_cache(maxsize=None)
 def _members(kind: Any) -> dict[str, tuple[str, Any]]:
     """Returns the JSON key of each field, and its type without Optional."""
-    keys: Json = next((_JSON_KEYS[base] for base in kind.__mro__ if base in _JSON_KEYS), {})
+    keys: Json = getattr(kind, "_STORED_NAMES", {})
     return {name: (keys.get(name, name), get_args(hint)[0] if get_origin(hint) is Union else hint)
             for name, hint in get_type_hints(kind).items()}
 
