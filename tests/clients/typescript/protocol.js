@@ -21,10 +21,10 @@ const RENEW = "POST session/renew";
 await test("a fallback warns once", async (use) => {
   const node = await mockNode(use, {
     "POST sessions": (call) => call.refuse(404, "not_found", "no"),
-    "PUT values": committed({ revision: 1 }),
   });
-  const { values } = await node.connect();
-  for (const key of "abc") await values.put(key, "");
+  const { instance } = await node.connect();
+  for (let i = 0; i < 3; ++i) await assert.rejects(instance.register(), { code: "unavailable" });
+  await eventually(() => fallbackWarnings.length > 0);
   assert.match(fallbackWarnings.join("\n"), /^.* does not support sessions .*$/);
 });
 
@@ -37,26 +37,6 @@ function captureCheck(use) {
   use({ [Symbol.asyncDispose]: () => void (globalThis.setInterval = original) });
   return () => check();
 }
-
-await test("a worker moves to a session once its node is no longer gossip-only", async (use) => {
-  const check = captureCheck(use);
-  const node = await mockNode(use, {
-    ...QUEUES,
-    "POST work/queues": (call) => call.line({ type: "ready", ticket: "w.0" }),
-    "POST results"(call) {
-      node.seen("POST work/queues").at(-1).response.end('{"type":"end"}\n');
-      call.reply({});
-    },
-  });
-  const grant = node.routes["POST sessions"];
-  node.routes["POST sessions"] = (call) => call.refuse(404, "not_found", "no");
-  await (await node.connect()).queue("q").work(String);
-  node.routes["POST sessions"] = grant;
-  check();
-  await node.publish(10, { work: [delivery(1)] });
-  assert.equal((await eventually(() => node.results().t1)).what, "done");
-  await node.publish(11);
-});
 
 await test("a cache keeps its stream until a check finds leases", async (use) => {
   const [check, LEASES] = [captureCheck(use), "POST leases/caches"];

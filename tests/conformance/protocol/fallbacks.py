@@ -3,23 +3,41 @@
 from expect import CLOSED, equal, equals, fails
 from protocol.workers import serve_journal
 from rules import rule
-from scripted_node import ADD, CLOSE, LEVEL, OPEN, POLL, PUT, ScriptedNode
+from scripted_node import ACQUIRE, ADD, CLOSE, LEVEL, OPEN, POLL, PUT, REGISTER, ScriptedNode
 from waiting import eventually
 from wire import hold, ok, refuse
 
 
-@rule("End a fallback", "Writes go without a session until a check finds sessions", slow=True)
-def plain_writes(node):
+@rule("End a fallback", "A call that needs a session waits for one, even during the fallback", {
+    "write": (PUT, "put", {"key": "k", "value": ""}),
+    "lock": (ACQUIRE, "lock", {"name": "x"}),
+    "queue worker": (REGISTER, "work", {"name": "q", "concurrency": 1}),
+    "runner": ("PUT session/runners", "runner", {"name": "r"}),
+    "consumer": ("POST session/cursors", "process", {"name": "j", "consumer": "c", "limit": 9})})
+def needed_session(node: ScriptedNode, case: tuple[str, str, dict[str, object]]) -> None:
+    route, operation, arguments = case
+    serve_journal(node, 4)
     node.on(OPEN, refuse("not_found"))
-    client = node.connect()
-    client.put(key="k", value="")
+    client = node.connect(instance="one")
     for call in (client.register, lambda: client.put(key="k", value="", ephemeral=True)):
         with fails("unavailable"):
             call()
-    equal((node.distinct(PUT, "sequence"), node.distinct(PUT, "handle")), ([None], [None]))
+    node.on(OPEN, *[refuse("not_found")] * 2, node.open)
+    client.begin(operation, **arguments)
+    equal(node.wait(route).handle, "h1")
+    client.register()
+
+
+@rule("End a fallback", "A write that waits for a session does not delay local jobs")
+def waiting_write(node: ScriptedNode) -> None:
+    node.on(OPEN, refuse("not_found"))
+    client = node.connect(instance="one")
+    write = client.begin("put", key="k", value="")
+    node.wait(OPEN)
+    equal(client.schedule_local(name="job", every=1).take(), "job")
     node.on(OPEN, node.open)
-    eventually(lambda: client.put(key="k", value="") and node.seen(PUT)[-1].handle, equals("h1"))
-    assert len(node.seen(OPEN)) < 6
+    write.take()
+    equal(node.distinct(PUT, "handle"), ["h1"])
 
 
 @rule("End a fallback", "A cluster that is still forming causes no fallback", {code: code for code in ("unavailable", "no_quorum")})

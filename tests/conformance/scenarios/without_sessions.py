@@ -58,6 +58,15 @@ def gossip_messages(bed: Testbed) -> None:
         equal([listener.take(2) for listener in listeners], [["1", "2"]] * 2)
 
 
+@scenario("Sessions", "A client passes over a gossip-only node to open its session")
+def gossip_address(bed: Testbed) -> None:
+    with gossip_clients(bed, "gossip-address"):
+        client = bed.connect(addresses=[str(bed.folder / "gossip-address/x"), str(bed.folder / "a")], application="passing", instance="one")
+        consumer = client.process(name="passing", consumer="c", limit=1)
+        equal(len(client.instances(application="passing")), 1)
+        consumer.close()
+
+
 def work_without_session(client: Remote, name: str) -> None:
     """Holds a lock and a leadership, adds lists of entries, and reports each outcome of each kind of work."""
     def finish(worker: Remote, field: str, expected: object, **result: object) -> None:

@@ -245,7 +245,7 @@ export class Instance {
   /** Waits until a session has opened, or the client closes. */
   async #awaitSessions(): Promise<void> {
     void this.#sessions.preview.start();
-    const scope = new Scope(this.#sessions.transport.closing, this.#sessions.fallback);
+    const scope = new Scope(this.#sessions.transport.closing, this.#sessions.opened);
     await pause(Infinity, scope, { background: true }).catch(ignore);
     scope.leave();
   }

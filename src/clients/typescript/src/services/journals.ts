@@ -150,8 +150,7 @@ export class Journal<In = string | NewJournalEntry, Out = unknown> extends Named
     rejectUnknown("journal.process", options, [...WORKER, "limit", "onGap"]);
     const limit = numberOf(options.limit);
     checkInteger("limit", limit, 1, 10_000);
-    const { identity, fallback } = this.sessions;
-    const query = { consumer, limit, client: identity.clientId };
+    const query = { consumer, limit, client: this.sessions.identity.clientId };
     const consume = inCurrentContext((entries: JournalEntry[], context: BatchContext) =>
       handler(this.#decodeFor(worker, entries), context));
     const trade: Trade<{ entries: JournalEntry[] }> = {
@@ -170,12 +169,10 @@ export class Journal<In = string | NewJournalEntry, Out = unknown> extends Named
       },
     };
     const connectToNode = streamConnector(this.transport, trade);
-    // Only a named instance moves to a cursor of its own once it has a session.
-    const until = identity.fields.named ? fallback : undefined;
     // No handler starts before the next turn of the event loop, so `consume` finds the worker.
     const worker: Worker = await Worker.start(this.transport, options, (course, report, slots) =>
       this.#withCursor(consumer, course, async (cursor, left) => {
-        if (!cursor) return connectToNode({ ...course, ...left }, report, slots, until);
+        if (!cursor) return connectToNode({ ...course, ...left }, report, slots);
         // The read reports an invalid name or a missing permission to the caller.
         await cursor.read(left);
         return new CursorWorker(cursor, trade, limit, report);

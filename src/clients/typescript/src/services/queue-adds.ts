@@ -118,7 +118,7 @@ class Batcher {
       const session = this.#sessions.current;
       if (session && batch.length > 1) {
         await this.#sendBatch(session, batch);
-      } else if (this.#sessions.fallsBack) {
+      } else if (!this.#sessions.identity.usesSessions) {
         for (let call; (call = this.#calls.shift()); ) void this.#sendAlone(call);
       } else {
         // An entry that waits for room in the queue must not block entries that fit.

@@ -169,7 +169,7 @@ export class Acquisition {
     this.#until = now() + (options.waitMs ?? Infinity);
   }
 
-  /** Returns the hold. Calls `fallback` with the remaining time if there is no session. */
+  /** Returns the hold. Calls `fallback` with the remaining time if sessions are turned off. */
   async run(fallback: Acquire): Promise<Hold> {
     if (Number.isNaN(this.#until)) throw new CoterieError("bad_argument", "waitMs is not a number");
     try {
@@ -183,7 +183,7 @@ export class Acquisition {
   async #acquire(fallback: Acquire): Promise<Hold> {
     for (;;) {
       const hold = await this.#sessions.use(this.#options, async (session, call) => {
-        if (!session) return this.#withoutSession(fallback, call);
+        if (!session) return fallback({ ...call, waitMs: this.#until - now() });
         // A short wait could end before a node has returned its cached grant, so it tries first.
         if (this.#until - now() < RECALL_MS) {
           const tried = await unless("held", this.#request(session, true, call));
@@ -193,20 +193,6 @@ export class Acquisition {
         return this.#request(session, false, call);
       });
       if (hold) return hold;
-    }
-  }
-
-  /** Returns null if sessions have become available, so that the wait continues in one. */
-  async #withoutSession(acquire: Acquire, call: CallLimits): Promise<Hold | null> {
-    const signal = new Scope(call.signal, this.#sessions.fallback);
-    try {
-      return await acquire({ ...call, signal, waitMs: this.#until - now() });
-    } catch (error) {
-      call.signal?.throwIfAborted();
-      if (signal.aborted) return null;
-      throw error;
-    } finally {
-      signal.leave();
     }
   }
 

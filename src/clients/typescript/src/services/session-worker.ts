@@ -282,11 +282,11 @@ export function lostWork({ ended }: Session): CoterieError {
   return new CoterieError("lock_lost", message, { cause: ended.reason });
 }
 
-/** Registers a worker with the client's session, or opens a work stream if there is no session. */
+/** Registers a worker with the client's session, or opens a stream if sessions are turned off. */
 export function sessionConnector<W>(sessions: Sessions, subscription: Subscription<W>): Connector {
   const openStream = streamConnector(sessions.transport, subscription.trade);
   return (course, report, slots) => sessions.use(course, async (session, remaining) => {
-    if (!session) return openStream({ ...course, ...remaining }, report, slots, sessions.fallback);
+    if (!session) return openStream({ ...course, ...remaining }, report, slots);
     const loop = new SessionWorker(session, sessions.lifecycle, subscription, report, slots);
     await loop.register(remaining);
     return subscription.extend?.(loop, session, report) ?? loop;

@@ -107,7 +107,7 @@ export class Shift<W> {
   readonly #opened: Opened<WorkLine<W>>;
   readonly #trade: Trade<W>;
   readonly #report: (error: unknown) => void;
-  readonly #fallbacks: (Signal | undefined)[];
+  readonly #fallback: Signal | undefined;
   readonly #validity: Validity;
   readonly #pieces = new Map<string, Piece>();
   /** Handlers, and results on their way. None rejects. */
@@ -121,13 +121,13 @@ export class Shift<W> {
   /** Results wait for it: one that overtook it would bring more work. */
   #enoughTold: Promise<void> | undefined;
 
-  /** The shift finishes when one of the fallbacks that it relies on ends. */
+  /** The shift finishes when the fallback that it relies on ends. */
   constructor(
     transport: Transport,
     opened: Opened<WorkLine<W>>,
     trade: Trade<W>,
     report: (error: unknown) => void,
-    fallbacks: (Signal | undefined)[],
+    fallback: Signal | undefined,
     offer: Offer,
   ) {
     this.#offer = offer;
@@ -135,7 +135,7 @@ export class Shift<W> {
     this.#opened = opened;
     this.#trade = trade;
     this.#report = report;
-    this.#fallbacks = fallbacks;
+    this.#fallback = fallback;
     this.#validity = new Validity(opened.stream.sentAt, () => {
       const why = new CoterieError("lock_lost", "the worker's lease was not renewed in time");
       for (const piece of this.#pieces.values()) if (piece.isTimed) piece.stop.abort(why);
@@ -150,7 +150,7 @@ export class Shift<W> {
   /** Closing gives the work to others at once, so it waits until all handlers have returned. */
   async run(): Promise<void> {
     const { stream, first } = this.#opened;
-    const outdated = new Scope(...this.#fallbacks);
+    const outdated = new Scope(this.#fallback);
     onAbort(outdated, () => { this.finish(); });
     if (outdated.aborted) this.finish();
     try {

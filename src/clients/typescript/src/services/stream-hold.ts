@@ -27,7 +27,6 @@ export class StreamHold extends Hold {
       this.announceEnd(why);
       return pause(drainMs, this.#broken);
     },
-    surrender: (why) => this.#giveUp(why.message, why),
   };
   #closing: Promise<void> | undefined;
 
@@ -92,12 +91,10 @@ export class StreamHold extends Hold {
     this.markLost(why, cause);
   }
 
-  async #giveUp(why: string, cause?: Error): Promise<void> {
-    this.#lose(why, cause);
+  readonly #abandon = async (): Promise<void> => {
+    this.#lose("the client is closed");
     await (this.#closing ?? this.releasing);
-  }
-
-  readonly #abandon = (): Promise<void> => this.#giveUp("the client is closed");
+  };
 
   #close(): void {
     this.#validity.stop();

@@ -4,7 +4,7 @@ import { CoterieError, hasCode, ignore, messageOf } from "../common/errors.js";
 import { warnWithStack } from "../common/failure.js";
 import { awaitWithGrace } from "../common/handlers.js";
 import type { CallOptions } from "../common/types.js";
-import { Scope, type CallLimits, type Signal } from "../common/waiting.js";
+import { Scope, type CallLimits } from "../common/waiting.js";
 import type { Request } from "../common/wire.js";
 import type { Report, WorkLoop, WorkSource } from "../common/work-loop.js";
 import { preferQuorum } from "../transport/quorum.js";
@@ -45,24 +45,21 @@ export type ConnectLimits = CallLimits & { lasting?: boolean };
 /** @internal Registers a worker. */
 export type Connector = (course: ConnectLimits, report: Report, slots: Slots) => Promise<WorkLoop>;
 
-/**
- * @internal Returns a connector for work that is bound to a request. If the request replaces a
- * session, `fallback` is the signal of that fallback.
- */
+/** @internal Returns a connector for work that is bound to a request. */
 export function streamConnector<W>(
   transport: Transport,
   trade: Trade<W>,
-): (course: ConnectLimits, report: Report, slots: Slots, fallback?: Signal) => Promise<Shift<W>> {
+): (course: ConnectLimits, report: Report, slots: Slots) => Promise<Shift<W>> {
   const endpoint = trade.stays ? transport.first : undefined;
-  return async (course, report, slots, fallback) => {
+  return async (course, report, slots) => {
     // Work that reaches a finishing stream can occupy the free slot until it has been requeued.
     const offer = { slots: Math.max(slots.free(), 1), changed: slots.changed };
     const request: Request = { ...trade.request, method: "POST" };
     if (offer.slots < slots.concurrency) request.query = { ...request.query, atATime: offer.slots };
-    const { result, fallback: withoutQuorum } = trade.isReplicated
+    const { result, fallback } = trade.isReplicated
       ? await preferQuorum(transport, request, course, openStream<WorkLine<W>>)
       : { result: await transport.open<WorkLine<W>>(request, { ...course, endpoint }) };
-    return new Shift(transport, result, trade, report, [fallback, withoutQuorum], offer);
+    return new Shift(transport, result, trade, report, fallback, offer);
   };
 }
 

@@ -27,6 +27,8 @@ const OPEN: Request =
 interface Opening {
   scope: Scope;
   callers: number;
+  /** The number of callers that cannot continue without a session. */
+  dependents: number;
   result: Promise<Session | undefined>;
 }
 
@@ -74,8 +76,8 @@ export class Sessions {
   readonly preview: Preview;
   readonly lifecycle: Lifecycle;
   readonly startup = new Startup(this);
-  /** Aborts when the first session has opened. Whatever runs without one must then switch. */
-  readonly fallback = new Scope();
+  /** Aborts when the first session has opened. */
+  readonly opened = new Scope();
   #current: Session | undefined;
   #opening: Opening | undefined;
   #lastFailure: unknown;
@@ -122,8 +124,9 @@ export class Sessions {
   }
 
   /**
-   * Calls `action` with the result of `get` and the remaining time. Calls it again if it had no
-   * effect because the session ended or the cluster was at a temporary limit.
+   * Calls `action` with a valid session, or without one if sessions are turned off, and with the
+   * remaining time. Calls it again if it had no effect because the session ended or the cluster was
+   * at a temporary limit. A gossip-only node counts as unavailable.
    */
   async use<T>(
     options: UseOptions,
@@ -133,12 +136,15 @@ export class Sessions {
     const deadline = now() + timeoutMs;
     const own = options.signal && new Scope(options.signal, this.transport.closed);
     const scope = own ?? this.transport.closed;
-    const left = (signal: Signal | undefined): CallLimits =>
+    const left = (signal: Signal | undefined): CallLimits & { timeoutMs: number } =>
       ({ signal, timeoutMs: Math.max(deadline - now(), 1) });
     try {
       for (;;) {
         scope.throwIfAborted();
-        const session = this.current ?? await this.get(left(options.signal));
+        let session = this.current;
+        while (!session && this.identity.usesSessions) {
+          session = await this.#awaitOpening(left(scope).timeoutMs, { signal: options.signal }, 1);
+        }
         try {
           return await action(session, left(session ? scope : options.signal));
         } catch (error) {
@@ -157,21 +163,24 @@ export class Sessions {
     }
   }
 
-  /** Like `use`, but throws instead of falling back. The error message names `feature`. */
-  require<T>(
+  /** Like `use`, but throws at once if `get` finds no session. The error names `feature`. */
+  async require<T>(
     feature: string,
     options: CallLimits,
     action: (session: Session, remaining: CallLimits) => Promise<T>,
   ): Promise<T> {
-    return this.use(options, (session, remaining) => {
+    const deadline = now() + this.transport.timeoutOf(options);
+    if (!this.current && !await this.get(options) && this.identity.usesSessions) {
+      throw new Unsupported(`${feature} requires sessions, which a gossip-only node lacks`);
+    }
+    const timeoutMs = Math.max(deadline - now(), 1);
+    return this.use({ signal: options.signal, timeoutMs }, (session, remaining) => {
       if (session) return action(session, remaining);
-      throw this.identity.usesSessions
-        ? new Unsupported(`${feature} requires sessions, which a gossip-only node does not support`)
-        : new CoterieError("bad_argument", `${feature} requires sessions, which are turned off`);
+      throw new CoterieError("bad_argument", `${feature} requires sessions, which are turned off`);
     });
   }
 
-  /** Executes a write exactly once if sessions are available, and at most once otherwise. */
+  /** Executes a write exactly once, or at most once if sessions are turned off. */
   write(request: Request, options: UseOptions, resentAfter?: number): Promise<Answer> {
     const hasKey = request.headers?.["Idempotency-Key"] !== undefined;
     if (hasKey) return this.#writeKeyed(request, options, resentAfter);
@@ -216,15 +225,17 @@ export class Sessions {
   async #awaitOpening(
     timeoutMs: number,
     options: CallLimits & Priority,
+    dependents: 0 | 1 = 0,
   ): Promise<Session | undefined> {
     if (!this.#opening) {
       this.#startEnd ??= now() + START_MS;
       const scope = new Scope(this.transport.closed);
       const result = this.transport.detach(() => this.#open(scope.signal));
-      this.#opening = { scope, callers: 0, result };
+      this.#opening = { scope, callers: 0, dependents: 0, result };
     }
     const opening = this.#opening;
     ++opening.callers;
+    opening.dependents += dependents;
     try {
       return await within(opening.result, timeoutMs, options.signal, options);
     } catch (error) {
@@ -233,8 +244,9 @@ export class Sessions {
       if (cause instanceof CoterieError && cause.repeat === "safe") throw cause;
       throw unavailable(`cannot open a session: ${error.message}`, cause);
     } finally {
+      opening.dependents -= dependents;
       if (--opening.callers === 0) {
-        this.#opening = undefined;
+        if (this.#opening === opening) this.#opening = undefined;
         opening.scope.abort();
         opening.scope.leave();
       }
@@ -244,9 +256,8 @@ export class Sessions {
   async #open(signal: AbortSignal): Promise<Session | undefined> {
     const session = await unless("not_found", this.#request(signal));
     if (!session) {
-      this.transport.fallbacks.begin("sessions", async () =>
-        await this.#awaitOpening(Infinity, { background: true }) !== undefined);
-      this.lifecycle.markKnown();
+      // A caller that has just joined may need a new opening.
+      if (!signal.aborted) this.#opening = undefined;
       return undefined;
     }
     if (unclosed.size === 0) process.prependListener("beforeExit", closeBeforeExit);
@@ -267,7 +278,7 @@ export class Sessions {
     this.preview.onSession();
     this.lifecycle.attach(session);
     this.transport.fallbacks.end("sessions");
-    this.fallback.abort();
+    this.opened.abort();
     return session;
   }
 
@@ -290,14 +301,22 @@ export class Sessions {
         transport.addresses.confirm(turn.endpoint);
         return new Session(transport, grant, firstSentAt, fields.process);
       } catch (error) {
-        // A client that has had a session never falls back, because it would lose its cursors and
-        // its passive state. The refusal comes from a gossip-only node.
-        this.#lastFailure = this.#current && hasCode(error, "not_found")
-          ? unavailable(error.message, error)
-          : error;
+        this.#lastFailure = hasCode(error, "not_found") ? this.#onGossipOnly(error) : error;
         throw this.#lastFailure;
       }
     });
+  }
+
+  /** Returns the node's refusal, or a temporary error if the opening has to continue. */
+  #onGossipOnly(refusal: CoterieError): CoterieError {
+    const { callers = 0, dependents = 0 } = this.#opening ?? {};
+    // After a session, a fallback would lose the instance's passive state.
+    if (!this.#current && callers > dependents) {
+      this.transport.fallbacks.begin("sessions", async () =>
+        await this.#awaitOpening(Infinity, { background: true }) !== undefined);
+      this.lifecycle.markKnown();
+    }
+    return this.#current || dependents > 0 ? unavailable(refusal.message, refusal) : refusal;
   }
 
   #unclosed(): Session[] {

@@ -103,7 +103,7 @@ class LocalJobFeed(WorkFeed):
         sessions = self.client.sessions
         while self.client.options.enabled and not (sessions.is_registered and sessions.latest):
             try:
-                if await sessions.current(Tries(self.transport, math.inf)):
+                if await sessions.current(Tries(self.transport, math.inf), optional=True):
                     await sessions.register()
                 else:
                     self._on_state_known()

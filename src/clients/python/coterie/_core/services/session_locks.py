@@ -197,7 +197,7 @@ def hold_at_once(client: Client, claim: Claim, holder: object) -> SessionHeld | 
 
 async def acquire(client: Client, request: Request, fallback: Request, wait: float | None,
                   begun: Claim | None = None, spent: float = 0) -> holds.Held:
-    """Acquires a lock with `request` in a session, or with `fallback` if there are no sessions.
+    """Acquires a lock with `request` in a session, or with `fallback` if sessions are disabled.
 
     It continues a request on which an application's thread has spent some seconds already. A
     campaign without a time limit outlasts any outage once the cluster has accepted it.

@@ -90,7 +90,7 @@ class SessionShift(Shift):
 
 
 class SessionFeed(WorkFeed):
-    """Works in a session, or on a request-bound stream if the client has none."""
+    """Works in a session, or on a request-bound stream if sessions are disabled."""
 
     async def _work_in(self, session: Session, tries: Tries) -> None:
         """Receives work until the session ends."""
@@ -102,8 +102,8 @@ class SessionFeed(WorkFeed):
         starting = Tries(self.transport, min(tries.left(), self.transport.timeout), urgent=True,
                          in_background=self._has_begun)
         try:
-            if not (session := await self.client.sessions.current(starting)):
-                return await self._read_stream(node, tries)
+            session = await self.client.sessions.current(starting)
+            assert session
             await self._work_in(session, starting)
         except Error as error:
             return Ending(error.code == "session_ended", error)

@@ -87,15 +87,18 @@ class Sessions:
         self._start_end = min(self._start_end, monotonic() + START_TIME)
         return max(self._start_end - monotonic(), 0)
 
-    async def current(self, tries: Tries) -> Session | None:
-        """Returns a valid session, or None if sessions are disabled or unsupported."""
+    async def current(self, tries: Tries, *, optional: bool = False) -> Session | None:
+        """Returns a valid session, or None if sessions are disabled.
+
+        A gossip-only node counts as unavailable, unless `optional` accepts None in that case too.
+        """
         while self.options.enabled:
             self._runtime.check_open()
             if self._is_closed:
                 raise Closed("the client is closed")
             if (latest := self.latest) and latest.is_valid():
                 return latest
-            if NO_SESSIONS in self.transport.fallbacks:
+            if optional and NO_SESSIONS in self.transport.fallbacks:
                 break
             if self._is_opening:
                 if not await self._bell.until(lambda: not self._is_opening, tries.left()):
@@ -105,10 +108,10 @@ class Sessions:
             try:
                 await self._open_at(node, tries)
             except NotFound as error:
-                if self.latest:  # A cluster never loses the feature, so this node is not ready.
-                    await tries.after(node, Unavailable(str(error)))
-                else:
+                if optional and not self.latest:
                     self.transport.fallbacks.begin(NO_SESSIONS)
+                else:
+                    await tries.after(node, Unavailable(str(error)))
             except Indeterminate as error:
                 await tries.after(node, Unavailable(str(error)))
             except Error as error:
@@ -128,7 +131,7 @@ class Sessions:
 
     async def required(self, feature: str, tries: Tries) -> Session:
         """Returns a valid session, or raises an error that says why `feature` is unavailable."""
-        if session := await self.current(tries):
+        if session := await self.current(tries, optional=True):
             return session
         if not self.options.enabled:
             raise BadArgument(f"{feature} requires a session: remove sessions=False or "
@@ -164,6 +167,7 @@ class Sessions:
             self._is_opening = False
             self._bell.ring()
         self._pending = None
+        transport.fallbacks.end(NO_SESSIONS)
         self._lapsed = deque((one for one in (*self._lapsed, self.latest)
                               if one and not one.is_close_confirmed), MAX_LAPSED)
         session = self.latest = Session(transport, opened, sent, is_paused=is_paused,
@@ -186,7 +190,7 @@ class Sessions:
             observe(session)
 
     async def write(self, request: Request, tries: Tries | None = None) -> Reply:
-        """Executes a write exactly once, or at most once if the client has no session."""
+        """Executes a write exactly once, or at most once if sessions are disabled."""
         tries = tries or Tries(self.transport, urgent=True)
         feature = request.needs_session
         doubt: Indeterminate | None = None
@@ -287,7 +291,8 @@ class Sessions:
         while not self._is_closed:
             try:
                 with contextlib.suppress(Closed, Unavailable):
-                    if session := await self.current(Tries(self.transport, math.inf)):
+                    tries = Tries(self.transport, math.inf)
+                    if session := await self.current(tries, optional=True):
                         await session.until(lambda: False)
             except Error as error:
                 refusal = Fallback(f"cannot register instance {self.instance} again: {error}",

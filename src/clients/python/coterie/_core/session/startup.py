@@ -70,7 +70,7 @@ class Startup:
         if sessions.is_starting() and not self._deferred:
             wait = min(max(sessions.start_time_left(), transport.attempt_time), transport.timeout)
             with contextlib.suppress(Unavailable):
-                await sessions.current(Tries(transport, wait, urgent=True))
+                await sessions.current(Tries(transport, wait, urgent=True), optional=True)
         return sessions.is_starting()
 
     async def _send_deferred(self) -> None:

@@ -71,13 +71,10 @@ record Acquisition(Client client, String name, LockOptions options, Request requ
   private <E extends Exception> Hold request(Wait<E> wait) throws E {
     var lock = new SessionLock(client, name, options, patience, onAccepted);
     var hold = wait.await(lock.start(), lock::cancel);
-    if (hold == null) {
-      var holding = new Holding(client, requestBound, lock.remaining(), onAccepted);
-      hold = wait.await(holding.start(), holding::cancel);
+    if (hold != null) {
+      return hold;
     }
-    // A wait that began without sessions continues in a session once they are available.
-    return hold != null ? hold
-        : new Acquisition(client, name, options, requestBound, lock.remaining(), onAccepted)
-            .request(wait);
+    var holding = new Holding(client, requestBound, lock.remaining(), onAccepted);
+    return wait.await(holding.start(), holding::cancel);
   }
 }

@@ -186,11 +186,12 @@ final class Client {
 
   /** Blocks until it can return a session, or null if the client has to work without one. */
   Session awaitSession() {
-    return calls.await(openSession());
+    return calls.await(openSession(false));
   }
 
-  Promise<Session> openSession() {
-    return calls.start(result -> sessions.open(transport.deadline(), Failure.completing(result)));
+  Promise<Session> openSession(boolean isOptional) {
+    return calls.start(
+        result -> sessions.open(transport.deadline(), isOptional, Failure.completing(result)));
   }
 
   /** Fails the promise with this error unless it settles in time. Only the loop may call this. */

@@ -11,7 +11,6 @@ import java.util.List;
 final class CursorSupply extends SessionSupply implements WorkItem.Origin {
   /** An idle consumer takes its cursor this often, so that the cursor does not expire. */
   private static final Duration REFRESH = Duration.ofMinutes(10);
-  private static final Duration HANDOVER_CHECK = Duration.ofMillis(50);
 
   private final CursorTurn.Cursor cursor;
   private final int batchSize;
@@ -27,11 +26,6 @@ final class CursorSupply extends SessionSupply implements WorkItem.Origin {
 
   @Override
   void attach(Session session) {
-    // A batch that is still in progress at the node's cursor would be delivered again.
-    if (!areStreamsStopped()) {
-      reconnectIn(HANDOVER_CHECK);
-      return;
-    }
     var knownEnd = end;
     end = null;
     turn = new CursorTurn(worker.client(), session, cursor, batchSize);

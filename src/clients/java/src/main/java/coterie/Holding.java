@@ -31,10 +31,8 @@ final class Holding implements Receiver, Client.Part, HeldLock {
   private final long began = System.nanoTime();
   private final Attempts attempts;
   private final Loop.Timer again;
-  private final Runnable recheck = this::yieldToSession;
   private final Lease lease;
   private final Signal ending;
-  /** Completes with null if the caller has to continue its wait in a session. */
   private final Promise<Hold> granted;
   /** Has what the release has shown: a loss, or null. */
   private final Promise<Problem> released;
@@ -67,10 +65,7 @@ final class Holding implements Receiver, Client.Part, HeldLock {
 
   Promise<Hold> start() {
     client.add(this);
-    transport.loop().post(() -> {
-      open();
-      awaitSessions();
-    });
+    transport.loop().post(this::open);
     return granted;
   }
 
@@ -137,22 +132,6 @@ final class Holding implements Receiver, Client.Part, HeldLock {
       exchange.close();
       streamEnded.complete(null);
     }
-  }
-
-  private void awaitSessions() {
-    if (client.options().enabled() && !granted.isDone()) {
-      transport.fallbacks().atNextCheck(recheck);
-    }
-  }
-
-  private void yieldToSession() {
-    client.sessions().open(transport.deadline(), (session, failure) -> {
-      if (session == null) {
-        awaitSessions();
-      } else if (granted.complete(null)) {
-        release();
-      }
-    });
   }
 
   private void open() {
@@ -247,7 +226,6 @@ final class Holding implements Receiver, Client.Part, HeldLock {
     }
     releasing = true;
     again.cancel();
-    transport.fallbacks().cancel(recheck);
     lease.giveBack();
     granted.fail(Problem.closed());
     // A node whose lines were too late would hardly answer.

@@ -75,7 +75,7 @@ public final class Instance {
   }
 
   private void registerNow() {
-    if (client.awaitSession() == null) {
+    if (client.calls().await(client.openSession(true)) == null) {
       throw Errors.of(client.sessions().missingFor("registering an instance"));
     }
     presence.start();

@@ -58,7 +58,7 @@ final class InstanceCursor {
   }
 
   private static Optional<Long> readInSession(Client client, CursorTurn.Cursor cursor) {
-    var session = awaitWithQuorum(client, client.openSession());
+    var session = awaitWithQuorum(client, client.openSession(false));
     if (session == null) {
       return Optional.empty();
     }

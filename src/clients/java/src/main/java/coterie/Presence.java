@@ -67,7 +67,7 @@ final class Presence implements Session.Participant {
   }
 
   private void open() {
-    client.sessions().open(transport.deadline(), (session, failure) -> {
+    client.sessions().open(transport.deadline(), true, (session, failure) -> {
       if (session != null) {
         current = session;
         session.join(this);

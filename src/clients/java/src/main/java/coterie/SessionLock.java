@@ -71,7 +71,7 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
     released = transport.loop().promise();
   }
 
-  /** Returns the future hold, which is null if sessions are unavailable. */
+  /** Returns the future hold, which is null if sessions are disabled. */
   Promise<Hold> start() {
     client.add(this);
     transport.loop().post(this::restart);

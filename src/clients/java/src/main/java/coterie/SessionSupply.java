@@ -11,16 +11,14 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Attaches a worker to one session after another, and to a stream while there are no sessions. */
+/** Attaches a worker to one session after another, or to a stream if sessions are disabled. */
 abstract class SessionSupply implements Worker.Supply {
   final Worker worker;
   final Transport transport;
   private final Address fallbackNode;
   private final Loop.Timer reconnect;
-  private final Runnable recheck = this::start;
   private final long firstDeadline;
   private final List<StreamSupply> streams = new ArrayList<>();
-  private StreamSupply fallback;
   private boolean connecting;
   private boolean stopping;
 
@@ -53,14 +51,13 @@ abstract class SessionSupply implements Worker.Supply {
   public final void stop() {
     stopping = true;
     reconnect.cancel();
-    transport.fallbacks().cancel(recheck);
     detach();
     streams.forEach(StreamSupply::stop);
   }
 
   @Override
   public final boolean isStopped() {
-    return isDetached() && areStreamsStopped();
+    return isDetached() && streams.stream().allMatch(StreamSupply::isStopped);
   }
 
   @Override
@@ -71,10 +68,6 @@ abstract class SessionSupply implements Worker.Supply {
   /** Lets the next start() ask for a session, even if the previous one has not received any. */
   final void forgetConnecting() {
     connecting = false;
-  }
-
-  final boolean areStreamsStopped() {
-    return streams.stream().allMatch(StreamSupply::isStopped);
   }
 
   final boolean isStopping() {
@@ -116,19 +109,11 @@ abstract class SessionSupply implements Worker.Supply {
     }
     if (session != null) {
       reconnect.cancel();
-      if (fallback != null) {
-        fallback.stop();
-        fallback = null;
-      }
       attach(session);
-    } else if (failure != null && (fallback == null || failure.kind() != Failure.Kind.FINAL)) {
+    } else if (failure != null) {
       onFailure(failure);
-    } else {
-      transport.fallbacks().atNextCheck(recheck);
-      if (fallback == null) {
-        fallback = addStream(worker.request());
-        fallback.start();
-      }
+    } else if (streams.isEmpty()) {
+      addStream(worker.request()).start();
     }
   }
 }

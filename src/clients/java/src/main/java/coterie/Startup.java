@@ -96,7 +96,7 @@ final class Startup {
     }
     long wait = Math.min(Math.max(sessions.startTimeLeft(), client.options().attemptTimeout()),
         client.transport().deadline() - System.nanoTime());
-    sessions.open(System.nanoTime() + wait, (session, failure) ->
+    sessions.open(System.nanoTime() + wait, true, (session, failure) ->
         isAlone.accept(failure != null && failure.kind() != Failure.Kind.FINAL));
   }
 

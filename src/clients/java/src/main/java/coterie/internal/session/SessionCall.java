@@ -8,7 +8,7 @@ import coterie.internal.transport.Response;
 import coterie.internal.transport.Transport;
 import java.time.Duration;
 
-/** An application's write. It uses the current session, the next one, or none if it has to. */
+/** An application's write. It uses the current session, the next one, or none if disabled. */
 final class SessionCall {
   private final Transport transport;
   private final Sessions sessions;
@@ -32,7 +32,7 @@ final class SessionCall {
   Promise<Response> start() {
     transport.loop().post(() -> {
       if (!result.isDone()) {
-        sessions.open(deadline, this::onSession);
+        sessions.open(deadline, request.sessionFeature() != null, this::onSession);
       }
     });
     return result;

@@ -82,18 +82,24 @@ public final class Sessions {
 
   /**
    * Passes a valid session or a failure to the callback, possibly before returning. Both are null
-   * if the caller has to work without a session, which is never the case after the first session.
+   * if sessions are disabled. A gossip-only node counts as unavailable.
    */
   public void open(long deadline, BiConsumer<Session, Failure> callback) {
+    open(deadline, false, callback);
+  }
+
+  /** If {@code isOptional}, both are also null at a gossip-only node, until the first session. */
+  public void open(long deadline, boolean isOptional, BiConsumer<Session, Failure> callback) {
     if (closed) {
       callback.accept(null, new Failure(Problem.closed(), Failure.Kind.FINAL, 0));
     } else if (current != null && current.checkValidity()) {
       callback.accept(current, null);
-    } else if (!options.enabled() || transport.fallbacks().lacksSessions()) {
+    } else if (!options.enabled()
+        || isOptional && !hadSession && transport.fallbacks().lacksSessions()) {
       callback.accept(null, null);
     } else {
       beginStartTime();
-      waiters.add(new Waiter(deadline, callback));
+      waiters.add(new Waiter(deadline, isOptional, callback));
       if (opening == null) {
         var next = new Opening(transport);
         opening = next;
@@ -283,20 +289,43 @@ public final class Sessions {
     for (var waiter : all) {
       waiter.timer.cancel();
       if (failure == null) {
-        open(waiter.deadline, waiter.callback);
+        open(waiter.deadline, waiter.isOptional, waiter.callback);
       } else {
         waiter.callback.accept(null, failure);
       }
     }
   }
 
+  /** Lets the callers that need no session continue, after a gossip-only node has refused one. */
+  private void fallBack() {
+    var optional = waiters.stream().filter(waiter -> waiter.isOptional).toList();
+    // After a session, a fallback would lose the instance's passive state.
+    if (hadSession || optional.isEmpty()) {
+      return;
+    }
+    optional.forEach(waiters::remove);
+    if (waiters.isEmpty()) {
+      finishOpening(null);
+    }
+    transport.fallbacks().onSessionsRefused();
+    if (observer != null) {
+      observer.onUnavailable();
+    }
+    for (var waiter : optional) {
+      waiter.timer.cancel();
+      waiter.callback.accept(null, null);
+    }
+  }
+
   private final class Waiter {
     private final long deadline;
+    private final boolean isOptional;
     private final BiConsumer<Session, Failure> callback;
     private final Loop.Timer timer = transport.loop().timer(this::expire);
 
-    Waiter(long deadline, BiConsumer<Session, Failure> callback) {
+    Waiter(long deadline, boolean isOptional, BiConsumer<Session, Failure> callback) {
       this.deadline = deadline;
+      this.isOptional = isOptional;
       this.callback = callback;
       timer.setAt(deadline);
     }
@@ -354,16 +383,12 @@ public final class Sessions {
     @Override
     protected void onError(Failure failure) {
       var kind = failure.kind();
-      if (failure.is("not_found") && hadSession) {
-        // A fallback would change the client's guarantees.
-        onError(Failure.safe(new Problem("unavailable", "the node is not ready for client"
-            + " sessions: check that it belongs to the cluster", failure.error())));
-      } else if (failure.is("not_found")) {
-        transport.fallbacks().onSessionsRefused();
-        if (observer != null) {
-          observer.onUnavailable();
+      if (failure.is("not_found")) {
+        fallBack();
+        if (opening == this) {
+          onError(Failure.safe(
+              new Problem("unavailable", failure.error().getMessage(), failure.error())));
         }
-        finishOpening(null);
       } else if (failure.is("session_ended")) {
         request = null;
         retry(failure);

@@ -25,7 +25,7 @@ public final class Fallbacks {
 
   /** The fallbacks, each with its warning. */
   public enum Kind {
-    NO_SESSIONS("a gossip-only node has no client sessions, so this client works without one"),
+    NO_SESSIONS("a gossip-only node has no client sessions, so this instance is not registered"),
     NO_CACHE_LEASES(
         "a gossip-only node has no cache leases, so invalidations do not wait for this client"),
     NO_QUORUM("until an address has a quorum, watches continue locally and may miss recent"

@@ -168,7 +168,7 @@ public final class Request {
     return repeatedWhile(() -> false);
   }
 
-  /** Makes this a numbered write of the client's session, if sessions are available. */
+  /** Makes this a numbered write of the client's session, if sessions are enabled. */
   public Request exactlyOnce() {
     exactlyOnce = true;
     return this;
