@@ -1,5 +1,6 @@
 #include "store/erased_rows.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include <rocksdb/experimental.h>
@@ -33,6 +34,14 @@ bool erased_rows::span::is_worth_it(rocksdb::DB& db, rocksdb::ColumnFamilyHandle
 }
 
 void erased_rows::add(const std::string& key, std::uint64_t size) { fresh_.add(key, key, size); }
+
+void erased_rows::discount(std::uint64_t size) {
+  for (auto* s : {&old_, &fresh_}) {
+    const auto part = std::min(size, s->erased);
+    s->erased -= part;
+    size -= part;
+  }
+}
 
 void erased_rows::flushed() { old_.add(std::exchange(fresh_, {})); }
 

@@ -13,6 +13,8 @@ namespace coterie {
 class erased_rows {
  public:
   void add(const std::string& key, std::uint64_t size);
+  /// Subtracts newly written bytes from the erased ones. New rows cause compactions, which free that space anyway.
+  void discount(std::uint64_t size);
   void flushed();
   bool worth_a_flush(rocksdb::DB&, rocksdb::ColumnFamilyHandle*, std::uint64_t least) const;
   rocksdb::Status merge(rocksdb::DB&, rocksdb::ColumnFamilyHandle*, std::uint64_t least);

@@ -138,8 +138,9 @@ struct store::impl {
   /// those rows only when the tables are as durable as the state that replaces them.
   void add(std::span<const disk::batch* const>, std::uint64_t of_generation, bool derived = false);
   void add(const disk::op&, const region&);
-  /// With `may_read`, the tables must be up to date, and a small range is deleted row by row.
-  void delete_range(disk::space, std::string from, std::string to, bool may_read);
+  void add(const joined_deletions&, std::uint64_t of_generation, bool derived);
+  /// Deletes a range of the state row by row, if it is small. The tables must be up to date.
+  bool delete_rows(const std::string& from, const std::string& to);
   /// Writes what `pending` has collected to the log; the tables get it by settle().
   result<void> commit(bool sync);
   /// The same, and the tables at once.
@@ -196,6 +197,7 @@ struct store::impl {
   std::map<std::uint64_t, view> views;
   erased_ranges erased;  ///< ranges erased from the present state
   erased_rows erased_singly;
+  erased_rows erased_small_ranges;  ///< `erased` compacts no range below 1 MiB, however many there are.
   unflushed_deletions unflushed_ranges;
   rocksdb::WriteBatch pending;  ///< empty between calls; kept for its memory
   std::uint64_t syncs = 0;

@@ -5,6 +5,7 @@
 #include <memory>
 #include <utility>
 
+#include "store/erased_ranges.hpp"
 #include "store/failure_latch.hpp"
 
 namespace coterie {
@@ -60,9 +61,14 @@ joined_deletions::joined_deletions(std::span<const disk::batch* const> batches) 
     }
 }
 
-std::optional<std::vector<std::string>> keys_of_small_range(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family,
-                                                            const std::string& from, const std::string& to,
-                                                            std::size_t max_bytes) {
+std::optional<std::vector<std::pair<std::string, std::size_t>>> rows_of_small_range(rocksdb::DB& db,
+                                                                                    rocksdb::ColumnFamilyHandle* family,
+                                                                                    const std::string& from,
+                                                                                    const std::string& to,
+                                                                                    std::size_t max_bytes) {
+  constexpr std::size_t max_rows = 256;  // More deletions of rows cause more compactions than one of a range.
+  const failure_latch::bypass bypass;    // Damage to rows that nobody needs any more must not stop the node.
+  if (size_in_tables(from, to, db, family) >= max_bytes) return std::nullopt;
   const rocksdb::Slice upper = to;
   rocksdb::ReadOptions read;
   read.iterate_upper_bound = &upper;
@@ -70,16 +76,16 @@ std::optional<std::vector<std::string>> keys_of_small_range(rocksdb::DB& db, roc
   read.verify_checksums = false;  // checked_files has verified the blocks already.
   // A range that is deleted again and again would otherwise pass more deleted rows each time.
   read.max_skippable_internal_keys = 10'000;
-  const failure_latch::bypass bypass;  // Damage to rows that nobody needs any more must not stop the node.
   const std::unique_ptr<rocksdb::Iterator> it(db.NewIterator(read, family));
-  std::vector<std::string> keys;
-  std::size_t size = 0;
+  std::vector<std::pair<std::string, std::size_t>> rows;
+  std::size_t total = 0;
   for (it->Seek(from); it->Valid(); it->Next()) {
-    size += it->key().size() + it->value().size();
-    if (size >= max_bytes) return std::nullopt;
-    keys.push_back(it->key().ToString());
+    const auto size = it->key().size() + it->value().size();
+    total += size;
+    if (total >= max_bytes || rows.size() == max_rows) return std::nullopt;
+    rows.emplace_back(it->key().ToString(), size);
   }
-  return it->status().ok() ? std::optional(std::move(keys)) : std::nullopt;
+  return it->status().ok() ? std::optional(std::move(rows)) : std::nullopt;
 }
 
 void unflushed_deletions::add(const rocksdb::WriteBatch& batch) {

@@ -11,6 +11,7 @@
 #include <set>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <rocksdb/db.h>
@@ -50,11 +51,10 @@ class joined_deletions {
   std::set<const disk::op*> covered_;
 };
 
-/// Returns the keys of a range whose rows have fewer than `max_bytes`. Returns nothing if the range is larger, or if it
-/// is slow or impossible to read.
-std::optional<std::vector<std::string>> keys_of_small_range(rocksdb::DB&, rocksdb::ColumnFamilyHandle*,
-                                                            const std::string& from, const std::string& to,
-                                                            std::size_t max_bytes);
+/// Returns the key and the size of each row of a range that has fewer than `max_bytes`, in few rows. Returns nothing if
+/// the range is larger, or if it is slow or impossible to read.
+std::optional<std::vector<std::pair<std::string, std::size_t>>> rows_of_small_range(
+    rocksdb::DB&, rocksdb::ColumnFamilyHandle*, const std::string& from, const std::string& to, std::size_t max_bytes);
 
 /// Tracks the range deletions in the memtables.
 class unflushed_deletions {

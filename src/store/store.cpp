@@ -1,6 +1,7 @@
 #include "store/store.hpp"
 
 #include <algorithm>
+#include <chrono>
 #include <exception>
 #include <new>
 #include <set>
@@ -30,14 +31,7 @@ void store::impl::put_own(std::string_view key, std::string_view value) {
 
 void store::impl::add(std::span<const disk::batch* const> batches, std::uint64_t of, bool derived) {
   const joined_deletions deletions(batches);
-  // A derived write reaches the tables directly after the rows that it has read. A logged one may be replayed over
-  // other rows, because a crash can lose the derived writes before it.
-  const bool may_read = derived && !deletions.in(disk::space::state).empty() && up_to_date();
-  for (const auto in : {disk::space::meta, disk::space::state, disk::space::local})
-    for (const auto& [from, to] : deletions.in(in)) {
-      const region r(in, of);
-      delete_range(in, r.prefix + to_text(from), to.empty() ? r.end : r.prefix + to_text(to), may_read);
-    }
+  add(deletions, of, derived);
   std::optional<region> where;
   auto last = disk::space::log;
   for (const auto* b : batches)
@@ -56,15 +50,33 @@ void store::impl::add(std::span<const disk::batch* const> batches, std::uint64_t
     }
 }
 
-void store::impl::delete_range(disk::space in, std::string from, std::string to, bool may_read) {
-  auto* family = database[in];
-  const bool reads = may_read && !unflushed_ranges.overlap(from, to);
-  if (const auto keys = reads ? keys_of_small_range(*database.db, family, from, to, o.small_range) : std::nullopt) {
-    for (const auto& key : *keys) with_room(key.size()).Delete(family, key);
-  } else {
-    with_room(from.size() + to.size()).DeleteRange(family, from, to);
+// A derived write reaches the tables directly after the rows that it has read. A logged one may be replayed over other
+// rows, because a crash can lose the derived writes before it.
+void store::impl::add(const joined_deletions& deletions, std::uint64_t of, bool derived) {
+  bool may_read = derived && !deletions.in(disk::space::state).empty() && up_to_date();
+  const auto began = may_read ? std::chrono::steady_clock::now() : std::chrono::steady_clock::time_point();
+  for (const auto in : {disk::space::state, disk::space::meta, disk::space::local})
+    for (const auto& [first, end] : deletions.in(in)) {
+      const region r(in, of);
+      auto from = r.prefix + to_text(first), to = end.empty() ? r.end : r.prefix + to_text(end);
+      const bool is_state = in == disk::space::state;
+      if (!is_state || !may_read || !delete_rows(from, to))
+        with_room(from.size() + to.size()).DeleteRange(database[in], from, to);
+      if (is_state) erased.add(std::move(from), std::move(to));
+      may_read = may_read && std::chrono::steady_clock::now() - began < o.max_range_reading;
+    }
+}
+
+bool store::impl::delete_rows(const std::string& from, const std::string& to) {
+  if (unflushed_ranges.overlap(from, to)) return false;
+  auto* family = database[disk::space::state];
+  const auto found_rows = rows_of_small_range(*database.db, family, from, to, o.small_range);
+  if (!found_rows) return false;
+  for (const auto& [key, size] : *found_rows) {
+    with_room(key.size()).Delete(family, key);
+    erased_small_ranges.add(key, size);
   }
-  if (in == disk::space::state) erased.add(std::move(from), std::move(to));
+  return true;
 }
 
 void store::impl::add(const disk::op& op, const region& in) {
@@ -148,6 +160,7 @@ result<void> store::impl::begin_flush() {
 result<void> store::impl::fill_tables(std::uint64_t position) {
   put_own(position_key, encode(position));
   unflushed_ranges.add(pending);
+  erased_small_ranges.discount(pending.GetDataSize());
   writer.write(pending);
   if (pending.Data().capacity() > keep_batch) pending = rocksdb::WriteBatch();
   return ready();
@@ -180,6 +193,7 @@ result<void> store::impl::flush_tables(bool wait) {
   unflushed_ranges = {};
   erased.flushed();
   erased_singly.flushed();
+  erased_small_ranges.flushed();
   const auto flush = [&] { return database.db->Flush(f, {database.families.begin(), database.families.end()}); };
   const auto status = flush();
   if (!status.IsTryAgain()) return checked(status);
@@ -568,9 +582,11 @@ result<void> store::free_erased() {
   const auto worth = i.o.much_erased / (i.directory.free_bytes() < 2 * i.low_space_threshold() ? 16 : 1);
   auto& db = *i.database.db;
   auto* family = i.database[disk::space::state];
-  if (i.erased.worth_a_flush(db, family, worth) || i.erased_singly.worth_a_flush(db, family, worth))
+  if (i.erased.worth_a_flush(db, family, worth) || i.erased_singly.worth_a_flush(db, family, worth) ||
+      i.erased_small_ranges.worth_a_flush(db, family, worth))
     return i.begin_flush();
-  if (auto r = i.checked(i.erased_singly.merge(db, family, worth)); !r) return r;
+  for (auto* rows : {&i.erased_singly, &i.erased_small_ranges})
+    if (auto r = i.checked(rows->merge(db, family, worth)); !r) return r;
   return i.checked(i.erased.merge(db, family, worth));
 }
 

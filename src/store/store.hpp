@@ -3,6 +3,7 @@
 // a value means. RocksDB is behind one pointer. docs/internals/storage.md has the directory.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <filesystem>
@@ -38,7 +39,9 @@ class store {
     std::uint64_t much_erased = 64 << 20;  ///< so much is worth to be given back; a sixteenth when space is scarce
     /// The store flushes after this many writes with one range deletion each, and sooner if they have several.
     std::uint64_t max_unflushed_ranges = 250;
-    std::size_t small_range = 1 << 20;      ///< A derived write deletes a range with fewer bytes row by row.
+    std::size_t small_range = 1 << 20;  ///< A derived write deletes a range with fewer bytes row by row.
+    /// A derived write stops reading its ranges after this time, because the log's writes wait for it.
+    std::chrono::milliseconds max_range_reading{100};
     std::size_t max_erased_ranges = 1'000;  ///< The store remembers this many ranges whose space it may free.
     int max_open_files = 256;
     std::size_t max_views = 128;  ///< open_view fails with errc::limit above it

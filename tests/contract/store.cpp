@@ -515,6 +515,7 @@ TEST_CASE("what was erased gives its place back, also where nothing more is writ
   temporary_directory t;
   auto o = small_options();
   o.much_erased = 4 << 20;
+  o.max_range_reading = patience;
   const auto s = must(store::open(t.path(), o));
   const auto tables = [&] {
     std::uintmax_t n = 0;
@@ -533,12 +534,13 @@ TEST_CASE("what was erased gives its place back, also where nothing more is writ
     }
     must(s->write(b, false));
   }
-  const auto rows_per_erasure = GENERATE(20'000, 500, 1);
+  const auto rows_per_erasure = GENERATE(20'000, 100, 1);
   const bool as_a_range = rows_per_erasure > 1;
   const auto key = [](int i) { return fmt::format("j{:08}", i); };
   disk::batch last{put(space::state, "k", "stays")};
   for (int i = 0; i < 20'000; i += rows_per_erasure) {
-    if (as_a_range) last.push_back(erase_range(space::state, key(i), key(i + rows_per_erasure)));
+    // A row stays between the ranges, so they cannot be joined.
+    if (as_a_range) last.push_back(erase_range(space::state, key(i + 1), key(i + rows_per_erasure)));
     if (!as_a_range && i % 10 != 0) last.push_back(disk::erase(space::state, to_bytes(key(i)), 1'000));
   }
   const disk::batch* one[] = {&last};
@@ -552,7 +554,7 @@ TEST_CASE("what was erased gives its place back, also where nothing more is writ
     return tables();
   };
   CHECK(eventually(free_and_measure, [&](auto size) { return size <= before / 4; }));
-  CHECK(must(s->range(whole(space::state))).items.size() == (as_a_range ? 1 : 2'001));
+  CHECK(must(s->range(whole(space::state))).items.size() == (as_a_range ? 1u + 20'000 / rows_per_erasure : 2'001));
 }
 
 // ---- what only the simulated disk can lose -------------------------------------------------------------------------

@@ -1,7 +1,9 @@
 // Range deletions delete exactly their rows, and leave a bounded cost behind however often they are repeated.
+#include <chrono>
 #include <cstdint>
 #include <filesystem>
 #include <map>
+#include <numeric>
 #include <span>
 #include <string>
 #include <vector>
@@ -103,23 +105,30 @@ TEST_CASE("overlapping range deletions leave the same rows as in a map", "[store
   }
 }
 
-TEST_CASE("only a range of at least 1 MiB leaves a range deletion in the tables", "[store]") {
+TEST_CASE("a range leaves a range deletion in the tables only if it is large, or its write has no time left",
+          "[store]") {
+  const auto [rows, row_size, has_time, expected] = GENERATE(table<int, std::size_t, bool, std::uint64_t>(
+      {{100, 10'000, true, 0}, {110, 10'000, true, 3}, {256, 10, true, 0}, {257, 10, true, 3}, {1, 10, false, 2}}));
+  CAPTURE(rows, row_size, has_time);
   const temporary_directory directory;
   store::options options;
   options.reserve = 0;
   options.max_unflushed_ranges = 1;
+  options.max_range_reading = has_time ? patience : std::chrono::seconds(0);
   const auto s = must(store::open(directory.path(), options));
-  disk::batch rows;
-  for (int row = 0; row < 4'000; ++row) rows.push_back(put(space::state, numbered(row), std::string(1'000, 'x')));
-  write_derived(*s, rows);
-  for (int row = 0; row < 1'000; row += 10)
-    write_derived(*s, {erase_range(space::state, numbered(row), numbered(row + 10))});
-  write_derived(*s, {erase_range(space::state, numbered(1'000), numbered(2'000))});
-  write_derived(*s, {erase_range(space::state, numbered(2'000), numbered(3'100))});
-  CHECK(eventually([&] { return ranges_in_tables(directory); }, std::vector<std::uint64_t>{1}));
-  const auto left = must(s->range(whole(space::state))).items;
-  REQUIRE(left.size() == 900);
-  CHECK(to_text(left.front().first) == numbered(3'100));
+  disk::batch puts, ranges;
+  for (int row = 0; row < 3 * rows; ++row) puts.push_back(put(space::state, numbered(row), std::string(row_size, 'x')));
+  for (int row = 0; row < 3 * rows; row += rows)
+    ranges.push_back(erase_range(space::state, numbered(row), numbered(row + rows)));
+  ranges.push_back(erase_range(space::local, "a", "b"));  // This one causes a flush.
+  write_derived(*s, puts);
+  write_derived(*s, ranges);
+  const auto total = [&] {
+    const auto counts = ranges_in_tables(directory);
+    return std::reduce(counts.begin(), counts.end());
+  };
+  CHECK(must(s->range(whole(space::state))).items.empty());
+  CHECK(eventually(total, expected + 1));
 }
 
 TEST_CASE("a logged range deletion also deletes the rows that a crash brings back", "[store]") {

@@ -26,6 +26,7 @@ quiet_node::options with_long_log() {
   quiet_node::options o;
   shorten_histories(o.engine);
   o.store.max_unflushed_ranges = o.store.max_erased_ranges = few_cycles / 4;
+  o.store.max_range_reading = 1h;  // No result may depend on a clock.
   // These only save the time of writing zeros.
   o.store.reserve = 0;
   o.store.log_segment = 64 << 10;
