@@ -9,18 +9,9 @@
 
 namespace coterie::runtime {
 
-namespace {
-/// The library decides when to log, so a log collector that has exited must not kill the application.
-void block_sigpipe() {
-  sigset_t pipe;
-  ::sigemptyset(&pipe);
-  ::sigaddset(&pipe, SIGPIPE);
-  ::pthread_sigmask(SIG_BLOCK, &pipe, nullptr);
-}
-}  // namespace
-
+// The library decides when to log, so a log collector that has exited must not kill the application with SIGPIPE.
 log_thread::log_thread(const signal_mask& signals, sink f, const void* node, std::size_t max_bytes)
-    : signals_(signals), sink_(std::move(f)), node_(node), max_bytes_(max_bytes) {
+    : signals_(signals.with(SIGPIPE)), sink_(std::move(f)), node_(node), max_bytes_(max_bytes) {
   thread_ = start_thread("coterie-log", [this] { run(); });
 }
 
@@ -50,7 +41,6 @@ void log_thread::run() {
     lock.unlock();
     {
       const signal_mask_scope mask(signals_);
-      block_sigpipe();
       for (const auto& line : all) call(line);
     }
     lock.lock();

@@ -26,6 +26,11 @@ class signal_mask {
     ::sigfillset(&set);
     return signal_mask(set);
   }
+  signal_mask with(int signal) const noexcept {
+    auto set = set_;
+    ::sigaddset(&set, signal);
+    return signal_mask(set);
+  }
   const sigset_t& native() const noexcept { return set_; }
 
  private:

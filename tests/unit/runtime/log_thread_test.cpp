@@ -1,12 +1,19 @@
 // The host's log, whose function may take its time.
 #include "runtime/log_thread.hpp"
 
+#include <array>
+#include <atomic>
+#include <cerrno>
+#include <csignal>
 #include <latch>
 #include <mutex>
 #include <string>
 #include <vector>
 
+#include <unistd.h>
+
 #include "catch.hpp"
+#include "support/eventually.hpp"
 
 namespace {
 
@@ -34,6 +41,26 @@ TEST_CASE("who says something does not wait for the log, and what it can't take 
   REQUIRE(seen.size() == 10);
   CHECK(seen[8] == "ten bytes 7");
   CHECK(seen[9] == "warn  the log output was not read fast enough: 22 lines dropped here");
+}
+
+TEST_CASE("a log function that writes to a closed pipe gets EPIPE, and the process survives") {
+  std::array<int, 2> ends{};
+  REQUIRE(::pipe(ends.data()) == 0);
+  ::close(ends[0]);
+  const auto handler = std::signal(SIGPIPE, SIG_DFL);
+  std::atomic<int> failures = 0;
+  const auto write = [&](const std::string& line) {
+    if (::write(ends[1], line.data(), line.size()) < 0 && errno == EPIPE) ++failures;
+  };
+  log_thread log(signal_mask::of_this_thread(), write, nullptr);
+  // The signal of the first line is still pending when the thread sets its mask for the second.
+  for (int lines_so_far = 1; lines_so_far <= 2; ++lines_so_far) {
+    log.say("line");
+    CHECK(coterie::test::eventually([&] { return failures.load(); }, lines_so_far));
+  }
+  log.stop();
+  CHECK(std::signal(SIGPIPE, handler) == SIG_DFL);
+  ::close(ends[1]);
 }
 
 TEST_CASE("all that was said is in the log before it ends, and what is said later, too") {
