@@ -72,7 +72,7 @@ TEST_CASE("the idle threads of a lane_pool end except for one, and later tasks g
         running->count_down();
         eventually([&] { return running->try_wait(); });
       });
-    REQUIRE(eventually([] { return ended.load(); }, coterie::test::at_least(2 * round)));
+    REQUIRE(eventually([] { return ended.load(); }, coterie::test::at_least(std::size_t{2} * round)));
   }
   CHECK(pool->stop(coterie::test::patience));
 }
