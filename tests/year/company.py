@@ -29,7 +29,8 @@ SERVERS, CRASHING_SERVER = ["a", "b", "c"], "c"
 NODES = [*SERVERS, "host", "managed"]
 RUNS_PER_DAY = {"report": 144, "backup": 6}  # `host` runs the reports, and the servers run the backups as commands.
 ORDERS_PER_DAY = 10  # host.cpp has the same value.
-ARCHIVE_MIB = 48  # This much of the journal `ledger` never changes.
+# This much of the journal `ledger` never changes. It is well above the 50 MiB that any ordinary compaction of RocksDB may rewrite.
+ARCHIVE_MIB = 80
 TENANTS = [f"{kind}.{number}" for kind in ("audit", "tenant") for number in range(500)]  # These journals sort around the ledger.
 CLIENT_TIMERS = {"timeout": int(TIMEOUT) - 10, "session_ttl": 60}
 CONFIGURATION = """
@@ -127,10 +128,10 @@ def outcome_of_order(delivery: Remote) -> str:
 class Company(cluster):
     """Three servers, the embedding application `host`, three applications with clients, and a transient node for each day's release."""
 
-    def __init__(self, folder: pathlib.Path, cleanup: contextlib.ExitStack) -> None:
+    def __init__(self, folder: pathlib.Path, cleanup: contextlib.ExitStack, has_archive: bool) -> None:
         (folder / "server.toml").write_text(CONFIGURATION)
         super().__init__(folder, SERVERS)
-        self.clocks, self.day, self.cleanup = Clocks(folder), 0, cleanup
+        self.clocks, self.day, self.cleanup, self.has_archive = Clocks(folder), 0, cleanup, has_archive
         self.http = dict(zip(NODES, free_ports(len(NODES))))
         self.api = door(folder / "a/api.sock")
         self.pool = cleanup.enter_context(ThreadPoolExecutor())
@@ -145,7 +146,8 @@ class Company(cluster):
         self.await_value(lambda: self.get("status")["voters"], len(NODES))
         self.must("a", "kv", "put", "licence", "valid", "--ttl", f"{LICENCE_DAYS}d")
         self.must("a", "queue", "set", "bills", "--result-ttl", "24h")
-        self.fill_archive()
+        if has_archive:
+            self.fill_archive()
         for job, runs in RUNS_PER_DAY.items():
             self.schedule(job, runner=job, every_ms=DAY * 1000 // runs, on_misfire="fire_all", on_overlap="allow",
                           catch_up_ms=2 * DAY * 1000)
@@ -243,7 +245,8 @@ class Company(cluster):
         eventually(self.pass_night, lambda age: age == self.day)
         self.start(f"web-{self.day}", "--non-voter", "--tag", "coterie.transient=true")
         print(self.day, file=self.host.stdin, flush=True)
-        self.audit_tenants()
+        if self.has_archive:
+            self.audit_tenants()
         self.each_application(lambda application: application.take_orders(self.day))
         equal(self.host.stdout.readline(), f"{self.day * ORDERS_PER_DAY}\n")
         self.deploy()

@@ -7,5 +7,5 @@ if is_variable('coterie_command') and have_libcoterie
     'depends': [coterie_command, clock_shim, year_host],
   }
   test('integration_month', files('run.py'), args: ['10', '30'], suite: 'integration', timeout: 900, priority: 1, kwargs: year_options)
-  test('long_year', files('run.py'), args: ['40', '400'], suite: 'long', timeout: 7200, kwargs: year_options)
+  test('long_year', files('run.py'), args: ['--archive', '40', '400'], suite: 'long', timeout: 7200, kwargs: year_options)
 endif

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs a small company's cluster for many days, with its clocks moved ahead, and checks that nothing gets worse.
 
-usage: COTERIE=path/to/coterie CLOCK_SHIM=path/to/libclock_shim.so YEAR_HOST=path/to/year_host run.py FIRST_DAY LAST_DAY
+usage: COTERIE=path/to/coterie CLOCK_SHIM=path/to/libclock_shim.so YEAR_HOST=path/to/year_host run.py [--archive] FIRST_DAY LAST_DAY
 
 The company's routine repeats every ten days. At the end of each such cycle, the test checks that the work was done, that each
 retention has removed exactly what was due, and that the replicas are equal. From FIRST_DAY on, it also measures the figures of
@@ -11,8 +11,11 @@ figures.py, from which the data that the manual promises to keep is subtracted. 
 2. Its maximum in the second half of the measured days exceeds that in the first half by no more than its noise. This applies
    only to a run that is long enough for the buffers to fill in each half, as the year is.
 
-In addition, no node may ever use more memory than the production checklist asks for. The company also has an archive that never
-changes. In a cycle after FIRST_DAY, a node must write less than the archive's size, and its tables must stay below 1.5 times that size.
+In addition, no node may ever use more memory than the production checklist asks for.
+
+With --archive, the company also has a large journal that never changes, between many whose entries expire. In a cycle after FIRST_DAY,
+a node must then write less than the archive's size, and its tables must stay below 1.5 times that size. This takes much longer, because
+each day's new node receives the archive, and each day's comparison reads it.
 """
 
 import argparse
@@ -125,7 +128,7 @@ def live(company: Company, first_day: int, last_day: int, history: dict[int, Fig
         with contextlib.closing(DiskUse(company)) as disk_use:
             for _ in range(CYCLE):
                 company.live_a_day()
-        if company.day > first_day:
+        if company.has_archive and company.day > first_day:
             check_disk_use(company.day, disk_use)
         check_retentions(company)
         check_work(company)
@@ -139,13 +142,14 @@ def live(company: Company, first_day: int, last_day: int, history: dict[int, Fig
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--archive", action="store_true")
     parser.add_argument("first_day", type=int)
     parser.add_argument("last_day", type=int)
     options = parser.parse_args()
     with workspace() as folder, contextlib.ExitStack() as cleanup:
         history: dict[int, Figures] = {}
         cleanup.callback(lambda: history and print_table(history))
-        live(Company(pathlib.Path(folder), cleanup), options.first_day, options.last_day, history)
+        live(Company(pathlib.Path(folder), cleanup, options.archive), options.first_day, options.last_day, history)
     finish()
 
 
