@@ -125,10 +125,11 @@ def live(company: Company, first_day: int, last_day: int, history: dict[int, Fig
         return rises(history, middle_day)
 
     while company.day < last_day:
-        with contextlib.closing(DiskUse(company)) as disk_use:
+        watches_disks = company.has_archive and company.day + CYCLE > first_day
+        with contextlib.closing(DiskUse(company)) if watches_disks else contextlib.nullcontext() as disk_use:
             for _ in range(CYCLE):
                 company.live_a_day()
-        if company.has_archive and company.day > first_day:
+        if disk_use:
             check_disk_use(company.day, disk_use)
         check_retentions(company)
         check_work(company)
