@@ -189,8 +189,7 @@ class [[gnu::visibility("default")]] journal {
   void set_retention(any_duration retention) { keep(retention); }
   void set_retention(any_duration retention, std::error_code & ec) { keep(retention, ec); }
   /// Sets this journal's maximum message length, from 2,047 to 1,048,576 characters, on all nodes. Regardless of this
-  /// setting, a message cannot exceed 1 MiB in bytes. Existing entries are not affected. Needs a quorum. Fails with
-  /// errc::unavailable while any member runs coterie 0.1.0.
+  /// setting, a message cannot exceed 1 MiB in bytes. Existing entries are not affected. Needs a quorum.
   void set_max_message_length(std::size_t characters) { allow(characters); }
   void set_max_message_length(std::size_t characters, std::error_code & ec) { allow(characters, ec); }
 

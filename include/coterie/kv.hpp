@@ -89,8 +89,7 @@ struct transaction_result {
 /// Builds an atomic transaction for kv_store::commit(). It can hold up to 1,000 conditions and operations with a total
 /// size of 8 MiB. Each operation sees the effects of the earlier ones. The builder is not thread-safe.
 ///
-/// A transaction can span keys, queues and journals. If it uses a queue or a journal, the
-/// commit fails with errc::unavailable below feature level 5 (see docs/how-to/upgrade.md).
+/// A transaction can span keys, queues and journals.
 class kv_transaction {
  public:
   kv_transaction() = default;
@@ -100,7 +99,7 @@ class kv_transaction {
     keys_.if_revision(key, revision);
     return *this;
   }
-  /// Makes the transaction conditional on the key's existence, whatever its revision. It needs feature level 6.
+  /// Makes the transaction conditional on the key's existence, whatever its revision.
   kv_transaction& if_exists(std::string_view key) { return if_revision(key, ~std::uint64_t{0}); }
   /// Makes the transaction conditional on a lock, as returned by cluster_mutex::guard(). If the lock has been released
   /// or lost since then, the commit fails with errc::lock_lost. A transaction can depend on one lock: a second call
@@ -213,8 +212,7 @@ class [[gnu::visibility("default")]] kv_pages {
 /// progress when the node stopped may have been applied.
 ///
 /// Keys must be 1 to 255 bytes of printable UTF-8, or the call fails with errc::bad_name. Writes fail with errc::limit
-/// beyond 1 MiB per value, 2 million keys or 8 GiB in total. Lower limits apply while the cluster has members of
-/// version 0.2.0; see docs/how-to/upgrade.md.
+/// beyond 1 MiB per value, 2 million keys or 8 GiB in total.
 class [[gnu::visibility("default")]] kv_store {
  public:
   /// Returns the key's entry, or nullopt if the key does not exist. The read sees every write that was acknowledged on

@@ -45,8 +45,7 @@ struct node_answer {
     /// Before it could reply, the target node became unreachable, restarted or removed its request handler. The request
     /// may already have been processed.
     gone,
-    /// The target node does not support request/reply yet, because it runs an older coterie version or the cluster's
-    /// upgrade is unfinished. Request/reply needs feature level 3; see docs/how-to/upgrade.md.
+    /// Reserved. No node reports this result.
     outdated,
     /// The target node rejected the request because too many are already queued there.
     busy,
@@ -100,8 +99,8 @@ class [[gnu::visibility("default")]] messenger {
   ///
   /// Fails with errc::indeterminate if no reply arrived but the handler may have run, and with errc::timeout if the
   /// node was not reached in time. Fails with errc::not_found if the node does not exist or has no handler, and with
-  /// errc::unavailable if the handler threw or the node is unreachable or runs a version without request/reply. Fails
-  /// with errc::limit if the request exceeds the limits of publish(), or if too many requests are waiting.
+  /// errc::unavailable if the handler threw or the node is unreachable. Fails with errc::limit if the request exceeds
+  /// the limits of publish(), or if too many requests are waiting.
   std::string ask(std::string_view node, std::string_view channel, std::string_view body,
                   std::optional<ms> timeout = {});
   std::string ask(std::string_view node, std::string_view channel, std::string_view body, std::optional<ms> timeout,

@@ -185,7 +185,7 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// Returns a handle to the named work queue. The queue is created automatically when an entry is added or a worker
   /// starts. Passing queue_options also changes the queue's settings cluster-wide, which needs a quorum. Without
   /// options, the call does not contact the cluster. Fails with errc::bad_name unless `name` is 1 to 255 characters
-  /// from `a-z 0-9 _ . -`. A name with a hyphen needs feature level 5 (see docs/how-to/upgrade.md).
+  /// from `a-z 0-9 _ . -`.
   queue open_queue(std::string_view name, std::optional<queue_options> = {});
   queue open_queue(std::string_view name, std::optional<queue_options>, std::error_code&);
 
@@ -208,8 +208,8 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// Returns all members that this node knows, sorted by name. Needs no quorum.
   std::vector<member> members() const;
   std::vector<member> members(std::error_code&) const;
-  /// Returns the cluster's health conditions, and each member's lag and broken links. Needs no quorum, and works at
-  /// every feature level. Fails with errc::closed or errc::in_callback.
+  /// Returns the cluster's health conditions, and each member's lag and broken links. Needs no quorum. Fails with
+  /// errc::closed or errc::in_callback.
   health_status health() const;
   health_status health(std::error_code&) const;
   /// Calls the function with a snapshot of the members and then with every change, in order and without a gap. If the

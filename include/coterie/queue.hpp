@@ -114,14 +114,14 @@ struct queue_entry : queue_item {
 /// An object must be modified by one thread at a time.
 class [[gnu::visibility("default")]] add_options {
  public:
-  /// Overrides queue_options::attempts with 1 to 1,000,000, or with 0 uses the queue's. It needs feature level 6.
+  /// Overrides queue_options::attempts with 1 to 1,000,000, or with 0 uses the queue's.
   add_options& attempts(std::uint32_t);
   /// Makes the entries ready at this time, however long the cluster is down meanwhile. A time in the past means now,
-  /// and the time must be before the year 2200. The items must have no `delay`. It needs feature level 6.
+  /// and the time must be before the year 2200. The items must have no `delay`.
   add_options& not_before(wall_time);
   /// Overrides queue_controls::handler_timeout, unless the timeout is 0.
   add_options& handler_timeout(ms);
-  /// Sets a W3C trace context, which is passed on to the handler. It is dropped below feature level 5.
+  /// Sets a W3C trace context, which is passed on to the handler.
   add_options& traceparent(std::string);
   /// If true, queue_item::message may contain arbitrary bytes instead of UTF-8.
   add_options& binary(bool = true);
@@ -264,7 +264,7 @@ struct [[nodiscard("return this result from the handler")]] work_result {
     return {kind::failed, std::move(why), backoff};
   }
   /// Delivers the entry again after `delay` without using an attempt, for example when an external service is busy. A
-  /// `reason` that is not empty replaces queue_entry::error. Below feature level 6, this acts like retry().
+  /// `reason` that is not empty replaces queue_entry::error.
   [[gnu::visibility("default")]] static work_result postpone(ms delay, std::string reason = {});
   /// Dead-letters the entry immediately, with the error message `why`. Use it for permanent failures that a retry
   /// cannot fix.
@@ -350,10 +350,7 @@ struct queue_details : queue_info {
 /// A handle to a named queue, returned by node::open_queue(). Copies refer to the same queue. Thread-safe.
 ///
 /// Unless documented otherwise, calls wait up to the call timeout for a quorum to respond. They can fail with
-/// errc::no_quorum, errc::timeout, errc::indeterminate, errc::closed or errc::in_callback. They fail with
-/// errc::unavailable until the cluster has been upgraded to support queues (feature level 4; see
-/// docs/how-to/upgrade.md). Controls, handler timeouts, binary messages, wait(), retry_now(), cancel(), release_key()
-/// and the bulk operations require feature level 5.
+/// errc::no_quorum, errc::timeout, errc::indeterminate, errc::closed or errc::in_callback.
 class [[gnu::visibility("default")]] queue {
  public:
   /// Adds an item to the queue and returns its id once it is durable on a quorum. If the item's idempotency key was
@@ -367,8 +364,7 @@ class [[gnu::visibility("default")]] queue {
   /// Atomically adds up to 10,000 items with a total size of up to 24 MiB. Returns one id per item.
   std::vector<std::uint64_t> add(std::span<const queue_item>);
   std::vector<std::uint64_t> add(std::span<const queue_item>, std::error_code&);
-  /// Adds one or several items with add_options. Fails with errc::not_found if the cluster is below the feature level
-  /// that an option needs.
+  /// Adds one or several items with add_options.
   std::uint64_t add(const queue_item& item, const std::same_as<add_options> auto& options) {
     return add_with(item, options, nullptr);
   }
@@ -391,9 +387,8 @@ class [[gnu::visibility("default")]] queue {
 
   /// Starts a worker that calls the handler for up to `concurrency` entries in parallel. Handlers run on the executor
   /// if one is given, and otherwise on threads that the node creates on demand. Starting a worker needs no quorum.
-  /// However, it receives entries only while the node is active, a quorum is reachable, and the cluster's version
-  /// supports queues (feature level 4; see docs/how-to/upgrade.md). An exception of the handler counts as
-  /// work_result::retry().
+  /// However, it receives entries only while the node is active and a quorum is reachable. An exception of the handler
+  /// counts as work_result::retry().
   ///
   /// Destroying the returned subscription asks the handlers to stop, waits for those running on other threads, and
   /// requeues unfinished entries. Fails with errc::bad_argument if the handler is empty or `concurrency` is 0, and with
@@ -448,8 +443,7 @@ class [[gnu::visibility("default")]] queue {
   void set_controls(const queue_controls_update& update, std::error_code&);
   /// Names the queue that receives a notice whenever an entry of this one is dead-lettered or expires, and creates both
   /// queues if necessary. An empty name switches the notices off. A notice has the type "coterie.failure" and a JSON
-  /// message (see docs/services/queues.md). Fails with errc::bad_argument if the notices would return to this queue,
-  /// and with errc::not_found below feature level 7.
+  /// message (see docs/services/queues.md). Fails with errc::bad_argument if the notices would return to this queue.
   void set_on_failure(std::string_view target);
   void set_on_failure(std::string_view target, std::error_code&);
   /// Returns the name of the queue that receives the failure notices, or an empty string. The read is linearizable.
@@ -467,7 +461,7 @@ class [[gnu::visibility("default")]] queue {
   /// only for queue_controls::result_ttl.
   std::optional<entry_status> entry(std::uint64_t id) const;
   std::optional<entry_status> entry(std::uint64_t id, std::error_code&) const;
-  /// Returns an entry's history, or nullopt if the entry does not exist. Nothing is recorded below feature level 6.
+  /// Returns an entry's history, or nullopt if the entry does not exist.
   std::optional<delivery_history> history(std::uint64_t id) const;
   std::optional<delivery_history> history(std::uint64_t id, std::error_code&) const;
   /// Blocks until the entry is completed, dead-lettered, cancelled or expired, and returns its status. Fails with

@@ -1,4 +1,4 @@
-/* The version of the coterie headers, for C and C++. Version 0.4.0 and earlier do not define these macros. */
+/* The version of the coterie headers, for C and C++. */
 #ifndef COTERIE_VERSION_H
 #define COTERIE_VERSION_H
 

@@ -623,9 +623,8 @@ class Answer:
     """One node's reply to `Channel.ask`, or one instance's reply to `Channel.ask_instances`.
 
     `result` is "answered" (`body` is the reply), "failed" (`body` is the handler's error), "nobody"
-    (the node has no handler), "late" (timed out), "gone" (the node or handler went away),
-    "outdated" (the node's version does not support requests) or "busy" (too many pending requests).
-    `instance` has the form "APPLICATION/INSTANCE".
+    (the node has no handler), "late" (timed out), "gone" (the node or handler went away) or "busy"
+    (too many pending requests). `instance` has the form "APPLICATION/INSTANCE".
     """
 
     node: str

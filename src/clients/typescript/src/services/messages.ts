@@ -64,9 +64,8 @@ export interface Answer extends Content {
   readonly instance?: string;
   /**
    * The outcome: `answered` (`text` is the reply), `failed` (`text` is the handler's error),
-   * `nobody` (the node has no handler), `late` (timed out), `gone` (the node or handler went away),
-   * `outdated` (the node's version does not support requests) or `busy` (too many pending
-   * requests).
+   * `nobody` (the node has no handler), `late` (timed out), `gone` (the node or handler went away)
+   * or `busy` (too many pending requests). `outdated` is reserved, and no node reports it.
    */
   readonly result: "answered" | "failed" | "nobody" | "late" | "gone" | "outdated" | "busy";
 }

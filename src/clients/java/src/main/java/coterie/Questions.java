@@ -36,8 +36,7 @@ public final class Questions {
    *
    * @param result {@code answered}, {@code failed} (the body is the handler's error),
    *     {@code nobody} (the node has no handler), {@code late} (timed out), {@code gone} (the node
-   *     or handler went away), {@code outdated} (the node's version does not support requests) or
-   *     {@code busy} (too many pending requests)
+   *     or handler went away), or {@code busy} (too many pending requests)
    */
   public record Answer(String node, String result, byte[] bytes) {
     static Answer of(Json j) {
