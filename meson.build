@@ -69,7 +69,7 @@ needed = {
   'prometheus-cpp-core': 'prometheus-cpp-dev',
   'nlohmann_json': 'nlohmann-json3-dev',
   'tomlplusplus': 'libtomlplusplus-dev',
-  'beast': 'libboost1.81-dev (elsewhere libboost-dev)',
+  'boost-headers': 'libboost1.81-dev (elsewhere libboost-dev)',
 }
 if build_tests
   needed += {'catch2': 'catch2'}
@@ -77,7 +77,7 @@ endif
 if build_tools
   needed += {'CLI11': 'libcli11-dev'}
 endif
-headers = {'tl-expected': 'tl/expected.hpp', 'asio': 'asio.hpp', 'beast': 'boost/beast/http/basic_parser.hpp'}
+headers = {'tl-expected': 'tl/expected.hpp', 'asio': 'asio.hpp', 'boost-headers': 'boost/beast/http/basic_parser.hpp'}
 
 # Each becomes `<name>_dep`, in lower case and with underscores: fmt_dep, tl_expected_dep, cli11_dep, ...
 foreach name, package : needed
@@ -94,7 +94,7 @@ foreach name, package : needed
 endforeach
 asio_dep = declare_dependency(compile_args: '-DASIO_STANDALONE', dependencies: [asio_dep, dependency('threads')])
 # Beast's parser asserts things about its input that are false for an empty chunked body that arrives in pieces.
-beast_dep = declare_dependency(compile_args: '-DBOOST_DISABLE_ASSERTS', dependencies: beast_dep)
+boost_dep = declare_dependency(compile_args: '-DBOOST_DISABLE_ASSERTS', dependencies: boost_headers_dep)
 
 capnp_program = find_program('capnp', required: false)
 if not capnp_program.found()

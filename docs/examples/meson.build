@@ -36,5 +36,5 @@ if have_libcoterie
     test('example_restarting_host', exceptions_script, args: ['--host', restarting_host], suite: 'examples', kwargs: exceptions_options)
   endif
   # A server: tests/integration/balancers.py runs it.
-  executable('example_web_host', 'web_host.cpp', dependencies: [example_dep, beast_dep, dependency('threads')], override_options: hardly_run)
+  executable('example_web_host', 'web_host.cpp', dependencies: [example_dep, boost_dep, dependency('threads')], override_options: hardly_run)
 endif

@@ -1,17 +1,23 @@
 #include "base/bytes.hpp"
 
+#include <boost/algorithm/hex.hpp>
+
 namespace coterie {
 
 std::string to_hex(byte_view b) {
-  static constexpr char digits[] = "0123456789abcdef";
-  std::string out;
-  out.reserve(b.size() * 2);
-  for (const auto x : b) {
-    const auto v = std::to_integer<unsigned>(x);
-    out.push_back(digits[v >> 4]);
-    out.push_back(digits[v & 15]);
-  }
+  std::string out(2 * b.size(), '\0');
+  boost::algorithm::hex_lower(as_text(b), out.data());
   return out;
+}
+
+bool from_hex(std::string_view digits, std::span<std::byte> out) {
+  if (digits.size() != 2 * out.size()) return false;
+  try {
+    boost::algorithm::unhex(digits, reinterpret_cast<unsigned char*>(out.data()));
+    return true;
+  } catch (const boost::algorithm::hex_decode_error&) {
+    return false;
+  }
 }
 
 }  // namespace coterie

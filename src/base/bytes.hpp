@@ -41,5 +41,7 @@ inline bytes copy(byte_view b) { return {b.begin(), b.end()}; }
 
 /// Lower-case hexadecimal, two digits a byte.
 std::string to_hex(byte_view);
+/// Fills `out`. Returns false unless `digits` has exactly two hexadecimal digits, in either case, for each byte.
+bool from_hex(std::string_view digits, std::span<std::byte> out);
 
 }  // namespace coterie

@@ -10,7 +10,8 @@ sources = files(
   'memory_budget.cpp',
   'secret_text.cpp',
   'spelling.cpp',
+  'text_encoding.cpp',
   'time_text.cpp',
 )
-uses = [fmt_dep, tl_expected_dep]
+uses = [boost_dep, fmt_dep, tl_expected_dep]
 uses_privately = [libxxhash_dep]

@@ -7,27 +7,17 @@
 #include <optional>
 #include <string_view>
 
+#include <boost/locale/utf.hpp>
+
 namespace coterie {
 
 /// The next code point of valid UTF-8 (no overlong forms, no surrogates), advancing `at`; nullopt for anything else.
 inline std::optional<char32_t> next_point(std::string_view s, std::size_t& at) {
-  const auto byte = [&](std::size_t i) { return static_cast<unsigned char>(s[i]); };
-  const unsigned lead = byte(at);
-  if (lead < 0x80) return ++at, static_cast<char32_t>(lead);
-  const std::size_t size = lead >= 0xf0 && lead <= 0xf4   ? 4
-                           : lead >= 0xe0 && lead <= 0xef ? 3
-                           : lead >= 0xc2 && lead <= 0xdf ? 2
-                                                          : 0;
-  if (size == 0 || s.size() - at < size) return std::nullopt;
-  char32_t point = lead & (0xffu >> (size + 1));
-  for (std::size_t i = 1; i < size; ++i) {
-    if ((byte(at + i) & 0xc0) != 0x80) return std::nullopt;
-    point = point << 6 | (byte(at + i) & 0x3fu);
-  }
-  static constexpr char32_t smallest[] = {0, 0, 0x80, 0x800, 0x10000};
-  if (point < smallest[size] || point > 0x10ffff || (point >= 0xd800 && point <= 0xdfff)) return std::nullopt;
-  at += size;
-  return point;
+  const char* next = s.data() + at;
+  const auto point = boost::locale::utf::utf_traits<char>::decode(next, s.data() + s.size());
+  if (!boost::locale::utf::is_valid_codepoint(point)) return std::nullopt;
+  at = static_cast<std::size_t>(next - s.data());
+  return static_cast<char32_t>(point);
 }
 
 /// Eight bytes at a time: most text is.

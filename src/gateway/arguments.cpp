@@ -209,12 +209,9 @@ std::optional<std::string> arguments::bytes(const char* name) const {
 
 std::string arguments::from_hex(const char* name) const {
   const auto digits = text(name);
-  std::string out;
-  for (std::size_t i = 0; i < digits.size(); i += 2) {
-    const auto byte = byte_at(digits, i);
-    if (!byte) is_not(name, "a string of two hexadecimal digits per byte");
-    out += *byte;
-  }
+  std::string out(digits.size() / 2, '\0');
+  if (!coterie::from_hex(digits, std::as_writable_bytes(std::span(out))))
+    is_not(name, "a string of two hexadecimal digits per byte");
   return out;
 }
 

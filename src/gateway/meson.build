@@ -35,4 +35,3 @@ sources = files(
   'routes/work_kinds.cpp',
 )
 uses = [render_dep, secure_dep, wire_dep, base_dep]
-uses_privately = [beast_dep]

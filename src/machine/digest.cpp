@@ -3,12 +3,13 @@
 #include <bit>
 
 #include "base/hash.hpp"
+#include "base/little_endian.hpp"
 
 namespace coterie::machine {
 
 void digest_builder::number(std::uint64_t v) {
   if (buffer_.size() >= 4'096) fold();
-  for (int i = 0; i < 8; ++i) buffer_.push_back(static_cast<std::byte>(v >> (8 * i)));
+  append_little(buffer_, v);
 }
 
 void digest_builder::fold() {

@@ -1,5 +1,5 @@
-// Decides which of a host's addresses a listener uses, and whether a name identifies one node. Addresses are text here,
-// so that the CLI can apply the same rules as a node without depending on Asio.
+// Decides which of a host's addresses a listener uses, and whether a name identifies one node. The CLI applies the same
+// rules as a node.
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
-// Decides from which addresses, and in which order, the addresses of a host are dialled. Addresses are text here, so
-// that the CLI can apply the same rules as a node without depending on Asio.
+// Decides from which addresses, and in which order, the addresses of a host are dialled. The CLI applies the same
+// rules as a node.
 #pragma once
 
 #include <cstdint>

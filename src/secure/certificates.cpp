@@ -12,6 +12,7 @@
 #include <openssl/x509v3.h>
 
 #include "base/assert.hpp"
+#include "base/text_encoding.hpp"
 #include "secure/certificate_parts.hpp"
 #include "secure/derive.hpp"
 
@@ -31,13 +32,15 @@ tl::unexpected<failure> refuse(const certificates::text& t, std::string_view why
 
 /// Editors may put a mark before a text, which hides its first line from OpenSSL.
 bio reader_of(std::string_view text) {
-  if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
+  text.remove_prefix(byte_order_mark_of(text).bytes.size());
   bio b(BIO_new_mem_buf(text.empty() ? "" : text.data(), static_cast<int>(text.size())));
   COTERIE_ASSERT(b != nullptr);
   return b;
 }
 
 bool is_binary(std::string_view text) { return text.starts_with("\x30\x82") || text.starts_with("\x30\x81"); }
+bool is_utf16(std::string_view text) { return byte_order_mark_of(text).encoding != text_encoding::utf8; }
+constexpr std::string_view save_as_utf8 = "it is in UTF-16: save it as UTF-8";
 
 wall_time time_of(const ASN1_TIME* a) {
   std::tm t{};
@@ -82,6 +85,7 @@ std::vector<validity> validities_of(const std::vector<x509>& chain, const std::v
 result<std::vector<x509>> certificates_in(const certificates::text& t) {
   if (is_binary(t.all))
     return refuse(t, "it is in binary (DER) format: convert it to PEM with openssl x509 -inform der -in FILE");
+  if (is_utf16(t.all)) return refuse(t, save_as_utf8);
   std::vector<x509> found;
   const auto b = reader_of(t.all);
   ERR_clear_error();
@@ -96,6 +100,7 @@ result<std::vector<x509>> certificates_in(const certificates::text& t) {
 result<private_key> key_in(const certificates::text& t) {
   if (is_binary(t.all))
     return refuse(t, "it is in binary (DER) format: convert it to PEM with openssl pkey -inform der -in FILE");
+  if (is_utf16(t.all)) return refuse(t, save_as_utf8);
   const auto b = reader_of(t.all);
   constexpr auto no_passphrase = [](char*, int, int, void*) { return -1; };
   private_key k(PEM_read_bio_PrivateKey(b.get(), nullptr, no_passphrase, nullptr));

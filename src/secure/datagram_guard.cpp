@@ -4,6 +4,7 @@
 #include <utility>
 
 #include <openssl/evp.h>
+#include <boost/endian/conversion.hpp>
 
 #include "base/assert.hpp"
 #include "secure/derive.hpp"
@@ -17,14 +18,8 @@ constexpr std::size_t nonce_size = 12;
 unsigned char* chars(std::byte* p) { return reinterpret_cast<unsigned char*>(p); }
 const unsigned char* chars(const std::byte* p) { return reinterpret_cast<const unsigned char*>(p); }
 
-void put_number(std::uint64_t n, std::byte* to) {
-  for (std::size_t i = 0; i < number_size; ++i) to[i] = static_cast<std::byte>(n >> (8 * (number_size - 1 - i)));
-}
-std::uint64_t get_number(const std::byte* from) {
-  std::uint64_t n = 0;
-  for (std::size_t i = 0; i < number_size; ++i) n = n << 8 | std::to_integer<std::uint64_t>(from[i]);
-  return n;
-}
+void put_number(std::uint64_t n, std::byte* to) { boost::endian::store_big_u48(chars(to), n); }
+std::uint64_t get_number(const std::byte* from) { return boost::endian::load_big_u48(chars(from)); }
 std::array<std::byte, nonce_size> nonce_of(std::uint64_t number) {
   std::array<std::byte, nonce_size> n{};
   put_number(number, n.data() + nonce_size - number_size);

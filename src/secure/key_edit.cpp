@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "base/text_encoding.hpp"
 #include "secure/keyring.hpp"
 
 namespace coterie::secure {
@@ -18,9 +19,8 @@ struct file_line {
 };
 
 std::vector<file_line> lines_of(std::string_view text) {
-  constexpr std::string_view mark = "\xef\xbb\xbf";  // of UTF-8: it stays first, whatever follows
   std::vector<file_line> out;
-  if (text.starts_with(mark)) {
+  if (const auto mark = byte_order_mark_of(text).bytes; !mark.empty()) {  // It stays first, whatever follows.
     out.push_back({mark, {}});
     text.remove_prefix(mark.size());
   }

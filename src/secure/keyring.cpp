@@ -9,30 +9,14 @@
 #include <openssl/evp.h>
 #include <openssl/rand.h>
 
-#include "base/ascii.hpp"
 #include "base/assert.hpp"
+#include "base/text_encoding.hpp"
 #include "secure/algorithms.hpp"
 #include "secure/derive.hpp"
 
 namespace coterie::secure {
 
 namespace {
-
-int digit_of(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  const auto low = ascii_lower(c);
-  return low >= 'a' && low <= 'f' ? low - 'a' + 10 : -1;
-}
-
-bool from_hex(std::string_view text, std::span<std::byte> out) {
-  if (text.size() != 2 * key_size) return false;
-  for (std::size_t i = 0; i < key_size; ++i) {
-    const int high = digit_of(text[2 * i]), low = digit_of(text[2 * i + 1]);
-    if (high < 0 || low < 0) return false;
-    out[i] = static_cast<std::byte>(high * 16 + low);
-  }
-  return true;
-}
 
 bool from_base64(std::string_view text, std::span<std::byte> out) {
   constexpr std::size_t length = 44;
@@ -90,10 +74,11 @@ secret_memory::~secret_memory() {
 // ---- keyring -------------------------------------------------------------------------------------------------------
 
 result<std::shared_ptr<const keyring>> keyring::parse(std::string_view text, std::string_view cluster) {
-  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff") || text.find('\0') != text.npos)
+  const auto mark = byte_order_mark_of(text);
+  if (mark.encoding != text_encoding::utf8 || text.find('\0') != text.npos)
     return fail(errc::bad_argument,
                 "the file is not plain text: save it as UTF-8, or create a new key file with 'coterie key generate'");
-  if (text.starts_with("\xef\xbb\xbf")) text.remove_prefix(3);
+  text.remove_prefix(mark.bytes.size());
   if (auto able = check_algorithms(); !able) return tl::unexpected(able.error());
   const std::shared_ptr<keyring> ring(new keyring());
   for (std::size_t number = 1; !text.empty(); ++number) {

@@ -46,14 +46,7 @@ std::optional<key_id> id_in(std::string_view identity) {
   if (!identity.starts_with(identity_begins)) return std::nullopt;
   identity.remove_prefix(identity_begins.size());
   key_id id;
-  if (identity.size() != 2 * id.bytes.size()) return std::nullopt;
-  constexpr std::string_view digits = "0123456789abcdef";
-  for (std::size_t i = 0; i < id.bytes.size(); ++i) {
-    const auto high = digits.find(identity[2 * i]), low = digits.find(identity[2 * i + 1]);
-    if (high == digits.npos || low == digits.npos) return std::nullopt;
-    id.bytes[i] = static_cast<std::byte>(high * 16 + low);
-  }
-  return id;
+  return from_hex(identity, id.bytes) ? std::optional(id) : std::nullopt;
 }
 
 const char* last_error() {

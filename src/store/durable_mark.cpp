@@ -13,6 +13,7 @@
 #include <fmt/format.h>
 
 #include "base/assert.hpp"
+#include "base/big_endian.hpp"
 #include "base/hash.hpp"
 #include "store/spare_descriptors.hpp"
 
@@ -30,14 +31,10 @@ struct slot {
 
 std::size_t size_of_slot(std::size_t count) { return magic.size() + 8 * (count + 2); }
 
-void put_u64(std::string& to, std::uint64_t v) {
-  for (int shift = 56; shift >= 0; shift -= 8) to.push_back(static_cast<char>(v >> shift & 0xff));
-}
+void put_u64(std::string& to, std::uint64_t v) { to += as_text(big_endian(v)); }
 
 std::uint64_t get_u64(std::string_view from, std::size_t at) {
-  std::uint64_t v = 0;
-  for (std::size_t i = 0; i < 8; ++i) v = v << 8 | static_cast<unsigned char>(from[at + i]);
-  return v;
+  return from_big_endian(as_bytes(from.substr(at, 8))).value();
 }
 
 bool write_slot(int fd, const slot& s) {

@@ -16,6 +16,7 @@
 #include <rocksdb/write_batch.h>
 
 #include "base/assert.hpp"
+#include "base/big_endian.hpp"
 #include "store/descriptor_wait.hpp"
 #include "store/directory.hpp"
 #include "store/durable_mark.hpp"
@@ -43,11 +44,7 @@ inline constexpr const char* whole_key = "whole_from";   // records before this 
 /// The damaged `state` was dropped, and no other one has come yet.
 inline constexpr const char* state_lost_key = "state_lost";
 
-inline std::string encode(std::uint64_t v) {
-  std::string r(8, '\0');
-  for (std::size_t i = 8; i-- > 0; v >>= 8) r[i] = static_cast<char>(v & 0xff);
-  return r;
-}
+inline std::string encode(std::uint64_t v) { return to_text(big_endian(v)); }
 
 inline std::uint64_t decode(const std::string& s) {
   std::uint64_t v = 0;

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "store/little_endian.hpp"
+#include "base/little_endian.hpp"
 
 namespace coterie {
 namespace {
@@ -21,7 +21,8 @@ template <class Take>
 bool each(std::string_view rows, Take take) {
   while (!rows.empty()) {
     if (rows.size() < head) return false;
-    const std::size_t key = get<std::uint32_t>(rows, 1), second = get<std::uint32_t>(rows, 5);
+    const std::size_t key = load_little<std::uint32_t>(rows.data() + 1),
+                      second = load_little<std::uint32_t>(rows.data() + 5);
     if (static_cast<unsigned char>(rows[0]) > 2 || rows.size() - head < key || rows.size() - head - key < second)
       return false;
     take(operation{static_cast<disk::op::kind>(rows[0]), rows.substr(head, key), rows.substr(head + key, second)});
@@ -36,10 +37,10 @@ std::string_view log_of(std::string_view key) { return key.substr(0, 4); }
 
 std::string log_cut::encode() const {
   std::string r;
-  put(r, record);
+  append_little(r, record);
   return r + to;
 }
-log_cut log_cut::decode(std::string_view s) { return {get<std::uint64_t>(s, 0), std::string(s.substr(8))}; }
+log_cut log_cut::decode(std::string_view s) { return {load_little<std::uint64_t>(s.data()), std::string(s.substr(8))}; }
 
 // ---- writing -------------------------------------------------------------------------------------------------------
 
@@ -47,14 +48,14 @@ void log_rows::add(const disk::op& op) {
   const auto key = as_text(op.key);
   const auto second = op.what == disk::op::kind::put ? as_text(op.value.view()) : as_text(op.end);
   text_.push_back(static_cast<char>(op.what));
-  put(text_, static_cast<std::uint32_t>(key.size()));
-  put(text_, static_cast<std::uint32_t>(second.size()));
+  append_little(text_, static_cast<std::uint32_t>(key.size()));
+  append_little(text_, static_cast<std::uint32_t>(second.size()));
   text_.append(key).append(second);
   note(op.what, key, second);
 }
 
 std::string_view log_rows::text() {
-  put_at(text_, 0, static_cast<std::uint32_t>(text_.size() - prefix));
+  store_little(text_.data(), static_cast<std::uint32_t>(text_.size() - prefix));
   return text_;
 }
 
@@ -94,7 +95,7 @@ void log_rows::count(std::uint64_t record, std::size_t size) {
 
 std::optional<log_rows::parts> log_rows::split(std::string_view payload) {
   if (payload.size() < prefix) return std::nullopt;
-  const auto size = get<std::uint32_t>(payload, 0);
+  const auto size = load_little<std::uint32_t>(payload.data());
   if (size > payload.size() - prefix) return std::nullopt;
   const parts r{payload.substr(prefix, size), payload.substr(prefix + size)};
   if (!each(r.rows, [](const operation&) {})) return std::nullopt;

@@ -4,7 +4,7 @@
 
 #include <rocksdb/file_checksum.h>
 
-#include "store/little_endian.hpp"
+#include "base/little_endian.hpp"
 
 namespace coterie {
 namespace {
@@ -33,9 +33,10 @@ bool is_sound_manifest(std::string_view all) {
     }
     const auto room = end - at - header;
     const auto fits = [&](std::size_t length) {
-      return length <= room && get<std::uint32_t>(all, at) == masked_sum(all.substr(at + header - 1, length + 1));
+      return length <= room &&
+             load_little<std::uint32_t>(all.data() + at) == masked_sum(all.substr(at + header - 1, length + 1));
     };
-    const auto length = std::size_t{get<std::uint16_t>(all, at + 4)};
+    const auto length = std::size_t{load_little<std::uint16_t>(all.data() + at + 4)};
     if (length > room) {
       // Cut off, unless it fits with another byte in its length.
       for (std::size_t byte = 0; byte < 256; ++byte)

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/hash.hpp"
-#include "store/little_endian.hpp"
+#include "base/little_endian.hpp"
 
 namespace coterie {
 namespace {
@@ -44,20 +44,20 @@ bool page_sums::fit(std::uint64_t offset, std::string_view s) const {
 
 std::string page_sums::encode() const {
   std::string r(sums_magic);
-  put(r, size_);
-  for (const auto one : sums_) put(r, one);
-  put(r, hash64(r));
+  append_little(r, size_);
+  for (const auto one : sums_) append_little(r, one);
+  append_little(r, hash64(r));
   return r;
 }
 
 std::optional<page_sums> page_sums::decode(std::string_view s) {
   if (s.size() < sums_head + tail || !s.starts_with(sums_magic)) return std::nullopt;
   const auto checked = s.substr(0, s.size() - tail);
-  if (get<std::uint64_t>(s, checked.size()) != hash64(checked)) return std::nullopt;
+  if (load_little<std::uint64_t>(s.data() + checked.size()) != hash64(checked)) return std::nullopt;
   page_sums r;
-  r.size_ = get<std::uint64_t>(s, sums_magic.size());
+  r.size_ = load_little<std::uint64_t>(s.data() + sums_magic.size());
   if (checked.size() - sums_head != 4 * ((r.size_ + page - 1) / page)) return std::nullopt;
-  for (auto at = sums_head; at < checked.size(); at += 4) r.sums_.push_back(get<std::uint32_t>(s, at));
+  for (auto at = sums_head; at < checked.size(); at += 4) r.sums_.push_back(load_little<std::uint32_t>(s.data() + at));
   return r;
 }
 

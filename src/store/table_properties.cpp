@@ -8,7 +8,7 @@
 #include <rocksdb/table.h>
 
 #include "base/hash.hpp"
-#include "store/little_endian.hpp"
+#include "base/little_endian.hpp"
 
 namespace coterie {
 namespace {
@@ -39,8 +39,8 @@ std::optional<std::string> read_verified_block(std::istream& table, std::string_
   std::string contents(*size + trailer_size, '\0');
   if (!table.seekg(static_cast<std::streamoff>(*offset)).read(contents.data(), std::ssize(contents)))
     return std::nullopt;
-  const auto compression_type = get<std::uint8_t>(contents, *size);
-  const auto checksum = get<std::uint32_t>(contents, *size + 1);
+  const auto compression_type = load_little<std::uint8_t>(contents.data() + *size);
+  const auto checksum = load_little<std::uint32_t>(contents.data() + *size + 1);
   contents.resize(*size);
   if (compression_type != rocksdb::kNoCompression || checksum != static_cast<std::uint32_t>(hash64(contents)))
     return std::nullopt;
@@ -53,7 +53,8 @@ bool has_damaged_properties(std::istream& table) {
   std::string footer(footer_size, '\0');
   const auto end = static_cast<std::uint64_t>(table.seekg(-std::ssize(footer), std::ios::end).tellg());
   if (!table.read(footer.data(), std::ssize(footer))) return false;
-  if (footer.front() != rocksdb::kXXH3 || get<std::uint32_t>(footer, footer_version_offset) != table_format)
+  if (footer.front() != rocksdb::kXXH3 ||
+      load_little<std::uint32_t>(footer.data() + footer_version_offset) != table_format)
     return false;
   const auto metaindex = read_verified_block(table, std::string_view(footer).substr(1), end);
   if (!metaindex) return true;

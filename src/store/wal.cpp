@@ -18,8 +18,8 @@
 #include <fmt/format.h>
 
 #include "base/hash.hpp"
+#include "base/little_endian.hpp"
 #include "store/descriptor_wait.hpp"
-#include "store/little_endian.hpp"
 #include "store/spare_descriptors.hpp"
 
 namespace coterie {
@@ -52,18 +52,18 @@ tl::unexpected<failure> failed(const fs::path& file, int error) {
 /// What a record would be at this place, but for its checksum.
 std::optional<found_record> outline(std::string_view all, std::size_t at) {
   if (at + record_header > all.size()) return std::nullopt;
-  const std::size_t length = get<std::uint32_t>(all, at + 32);
+  const std::size_t length = load_little<std::uint32_t>(all.data() + at + 32);
   if (length > all.size() - at - record_header) return std::nullopt;
-  return found_record{get<std::uint64_t>(all, at + 8),
-                      get<std::uint64_t>(all, at + 16),
-                      get<std::uint64_t>(all, at + 24),
+  return found_record{load_little<std::uint64_t>(all.data() + at + 8),
+                      load_little<std::uint64_t>(all.data() + at + 16),
+                      load_little<std::uint64_t>(all.data() + at + 24),
                       all.substr(at + record_header, length),
                       at,
                       at + record_header + length};
 }
 
 bool whole(std::string_view all, const found_record& r, std::uint64_t salt) {
-  return get<std::uint64_t>(all, r.begin) == hash64(all.substr(r.begin + 8, r.end - r.begin - 8), salt);
+  return load_little<std::uint64_t>(all.data() + r.begin) == hash64(all.substr(r.begin + 8, r.end - r.begin - 8), salt);
 }
 
 /// Reads a segment. A bad block becomes zeros, so only its records are lost. An unreadable header or tail is an error:
@@ -126,12 +126,13 @@ struct write_ahead_log::scan {
   scan(std::string found, std::uint64_t begins, std::uint64_t until) : all(std::move(found)), first(begins) {
     const std::string_view v = all;
     if (v.size() < segment_header || v.substr(0, segment_magic.size()) != segment_magic ||
-        get<std::uint64_t>(v, 8) != first || get<std::uint64_t>(v, 24) != hash64(v.substr(0, 24))) {
+        load_little<std::uint64_t>(v.data() + 8) != first ||
+        load_little<std::uint64_t>(v.data() + 24) != hash64(v.substr(0, 24))) {
       const auto record = outline(v, segment_header);
       beheaded = record && record->number == first;
       return;
     }
-    salt = get<std::uint64_t>(v, 16);
+    salt = load_little<std::uint64_t>(v.data() + 16);
     end = segment_header;
     auto budget = 4 * all.size();
     for (auto next = first; next < until; next = records.back().number + 1) {
@@ -147,7 +148,7 @@ struct write_ahead_log::scan {
   std::optional<found_record> search(std::uint64_t next, std::uint64_t until, std::size_t& budget) const {
     const auto most = next + (all.size() - end) / record_header;
     for (auto at = end + 1; at + record_header <= all.size(); ++at) {
-      const auto number = get<std::uint64_t>(all, at + 8);
+      const auto number = load_little<std::uint64_t>(all.data() + at + 8);
       if (number <= next || number > most || number >= until) continue;
       const auto r = outline(all, at);
       if (!r || r->durable >= number || r->essential >= number || r->durable + 1 < first) continue;
@@ -287,14 +288,14 @@ result<void> write_ahead_log::append(std::string_view payload, std::string_view 
   if (!file_ || (segments_.back().used + size > opt_.segment && segments_.back().used > segment_header))
     if (auto r = begin_segment(); !r) return r;
   buffer_.clear();
-  put(buffer_, std::uint64_t{0});
-  put(buffer_, next_);
-  put(buffer_, durable_);
-  put(buffer_, essential_);
-  put(buffer_, static_cast<std::uint32_t>(length));
+  append_little(buffer_, std::uint64_t{0});
+  append_little(buffer_, next_);
+  append_little(buffer_, durable_);
+  append_little(buffer_, essential_);
+  append_little(buffer_, static_cast<std::uint32_t>(length));
   buffer_.append(payload).append(rest);
   const auto sum = hash64(std::string_view(buffer_).substr(8), salt_);
-  put_at(buffer_, 0, sum);
+  store_little(buffer_.data(), sum);
   auto& last = segments_.back();
   if (auto r = write(buffer_, last.used); !r) return r;
   last.used += size;
@@ -372,9 +373,9 @@ result<void> write_ahead_log::begin_segment() {
   length_ = length_of(file_);
   salt_ = fresh_salt();
   std::string header(segment_magic);
-  put(header, next_);
-  put(header, salt_);
-  put(header, hash64(header));
+  append_little(header, next_);
+  append_little(header, salt_);
+  append_little(header, hash64(header));
   return write(header, 0);
 }
 

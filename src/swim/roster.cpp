@@ -2,6 +2,7 @@
 
 #include "base/assert.hpp"
 #include "base/hash.hpp"
+#include "base/little_endian.hpp"
 
 namespace coterie::swim {
 
@@ -11,7 +12,7 @@ namespace {
 template <std::size_t N>
 std::uint64_t hash_of(const std::array<std::uint64_t, N>& numbers) {
   std::array<std::byte, 8 * N> raw{};
-  for (std::size_t i = 0; i < raw.size(); ++i) raw[i] = static_cast<std::byte>(numbers[i / 8] >> (8 * (i % 8)) & 0xff);
+  for (std::size_t i = 0; i < N; ++i) store_little(&raw[8 * i], numbers[i]);
   return hash64(byte_view(raw));
 }
 

@@ -4,7 +4,7 @@
 
 #include "base/assert.hpp"
 #include "base/hash.hpp"
-#include "wire/little_endian.hpp"
+#include "base/little_endian.hpp"
 
 namespace coterie::wire {
 namespace {
@@ -54,7 +54,8 @@ result<frame_header> parse_header_of(byte_view b, frame_kind first, frame_kind l
   if (b[4] != std::byte{frame_version}) {
     return fail(errc::bad_argument, "unknown frame version " + std::to_string(static_cast<unsigned>(b[4])));
   }
-  frame_header h{static_cast<frame_kind>(b[5]), load<std::uint32_t>(&b[8]), load<std::uint32_t>(&b[checksum_at])};
+  frame_header h{static_cast<frame_kind>(b[5]), load_little<std::uint32_t>(&b[8]),
+                 load_little<std::uint32_t>(&b[checksum_at])};
   if (h.kind < first || h.kind > last) return fail(errc::bad_argument, "unknown frame kind");
   if (b[6] != std::byte{} || b[7] != std::byte{}) return fail(errc::bad_argument, "unknown frame flags");
   if (h.body_words == 0) return fail(errc::bad_argument, "empty frame");
@@ -75,9 +76,9 @@ void seal(bytes& frame, frame_kind kind) {
   frame[4] = std::byte{frame_version};
   frame[5] = static_cast<std::byte>(kind);
   frame[6] = frame[7] = std::byte{};
-  store<std::uint32_t>(&frame[8], static_cast<std::uint32_t>((frame.size() - header_size) / 8));
+  store_little<std::uint32_t>(&frame[8], static_cast<std::uint32_t>((frame.size() - header_size) / 8));
   const byte_view whole = frame;
-  store<std::uint32_t>(&frame[checksum_at], checksum_of(whole.first(header_size), whole.subspan(header_size)));
+  store_little<std::uint32_t>(&frame[checksum_at], checksum_of(whole.first(header_size), whole.subspan(header_size)));
 }
 
 result<void> check_length(byte_view body, frame_kind kind) {

@@ -13,8 +13,8 @@
 //                     `Configuration` (raft.capnp); each one unpacked segment
 #include <array>
 
+#include "base/little_endian.hpp"
 #include "wire/codec.hpp"
-#include "wire/little_endian.hpp"
 #include "wire/structs.hpp"
 
 namespace coterie::wire {
@@ -25,11 +25,11 @@ constexpr std::size_t chain_at = 8, index_at = 24, term_at = 32, kind_at = 40, v
 constexpr std::byte layout_version{1};
 
 void store_chain(bytes& entry, hash128_value chain) {
-  store<std::uint64_t>(&entry[chain_at], chain.lo);
-  store<std::uint64_t>(&entry[chain_at + 8], chain.hi);
+  store_little<std::uint64_t>(&entry[chain_at], chain.lo);
+  store_little<std::uint64_t>(&entry[chain_at + 8], chain.hi);
 }
 hash128_value load_chain(byte_view entry) {
-  return {load<std::uint64_t>(&entry[chain_at + 8]), load<std::uint64_t>(&entry[chain_at])};
+  return {load_little<std::uint64_t>(&entry[chain_at + 8]), load_little<std::uint64_t>(&entry[chain_at])};
 }
 
 shared_bytes encode(const raft::configuration& v) {
@@ -45,25 +45,25 @@ shared_bytes encode_log_entry(const raft::entry& v, hash128_value previous_chain
   bytes out;
   out.reserve(payload_at + payload.size());
   out.resize(payload_at);
-  store<std::uint64_t>(&out[index_at], v.index.value);
-  store<std::uint64_t>(&out[term_at], v.term.value);
+  store_little<std::uint64_t>(&out[index_at], v.index.value);
+  store_little<std::uint64_t>(&out[term_at], v.term.value);
   out[kind_at] = static_cast<std::byte>(v.kind);
   out[version_at] = layout_version;
   if (v.kind == raft::entry_kind::configuration)
-    store<std::uint32_t>(&out[read_lease_at], schema::put_read_lease(v.conf));
+    store_little<std::uint32_t>(&out[read_lease_at], schema::put_read_lease(v.conf));
   out.insert(out.end(), payload.view().begin(), payload.view().end());
   const byte_view whole = out;
   store_chain(out, previous_chain);
   chain = hash128(whole.subspan(chain_at));
   store_chain(out, chain);
-  store<std::uint64_t>(out.data(), hash64(whole.subspan(chain_at)));
+  store_little<std::uint64_t>(out.data(), hash64(whole.subspan(chain_at)));
   return out;
 }
 
 result<decoded_entry> decode_log_entry(byte_view b, std::optional<hash128_value> previous_chain) {
   if (b.size() < payload_at)
     return fail(errc::bad_argument, "a Raft log entry is damaged: it is too short to contain its header");
-  if (load<std::uint64_t>(b.data()) != hash64(b.subspan(chain_at)))
+  if (load_little<std::uint64_t>(b.data()) != hash64(b.subspan(chain_at)))
     return fail(errc::bad_argument, "a Raft log entry is damaged: it has the wrong checksum");
   if (b[version_at] != layout_version)
     return fail(errc::bad_argument,
@@ -76,8 +76,8 @@ result<decoded_entry> decode_log_entry(byte_view b, std::optional<hash128_value>
       return fail(errc::bad_argument,
                   "the Raft log is damaged: its hash chain shows that a log entry does not follow the one before it");
   }
-  raft::entry v{term_number(load<std::uint64_t>(&b[term_at])),
-                log_index(load<std::uint64_t>(&b[index_at])),
+  raft::entry v{term_number(load_little<std::uint64_t>(&b[term_at])),
+                log_index(load_little<std::uint64_t>(&b[index_at])),
                 static_cast<raft::entry_kind>(b[kind_at]),
                 {},
                 {}};
@@ -90,7 +90,7 @@ result<decoded_entry> decode_log_entry(byte_view b, std::optional<hash128_value>
       if (!payload.empty()) v.payload = copy(payload);
       return decoded_entry{std::move(v), chain};
     case raft::entry_kind::configuration: {
-      const auto read_lease = load<std::uint32_t>(&b[read_lease_at]);
+      const auto read_lease = load_little<std::uint32_t>(&b[read_lease_at]);
       auto conf =
           decode<schema::Configuration>(payload, [&](schema::Configuration::Reader r) { return get(r, read_lease); });
       if (!conf) return tl::unexpected(std::move(conf.error()));

@@ -1,5 +1,5 @@
-// What people write: cron expressions, addresses, ids, durations and environment variables. The first byte chooses,
-// and the rest is the text.
+// What people write: cron expressions, addresses, ids, durations, environment variables and encoded text. The
+// first byte chooses, and the rest is the text.
 //
 // With libFuzzer this is a target. Without (COTERIE_STANDALONE) it is a program: `fuzz_text N FOLDER` damages the files
 // of the folder N times at random.
@@ -9,6 +9,7 @@
 #include "base/address.hpp"
 #include "base/duration_text.hpp"
 #include "base/ids.hpp"
+#include "base/text_encoding.hpp"
 #include "calendar/expression.hpp"
 #include "calendar/schedule.hpp"
 #include "fuzz/standalone.hpp"
@@ -20,7 +21,7 @@ using namespace coterie;
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   if (size == 0) return 0;
   const std::string_view text(reinterpret_cast<const char*>(data) + 1, size - 1);
-  switch (data[0] % 5) {
+  switch (data[0] % 6) {
     case 0: {
       const auto e = calendar::expression::parse(text);
       if (!e) {
@@ -53,6 +54,16 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       settings::values all;
       const auto applied = settings::read_environment(all, environment.data(), settings::used_by::cli);
       if (!settings::check(all) || (applied && applied->size() > 1)) std::abort();
+      break;
+    }
+    case 5: {
+      // The division into parts makes no difference.
+      text_decoder decoder;
+      std::string in_parts;
+      const bool is_text = decoder.add(text.substr(0, text.size() / 2), false, in_parts) &&
+                           decoder.add(text.substr(text.size() / 2), true, in_parts);
+      const auto whole = decode_text(text);
+      if (whole.has_value() != is_text || (is_text && *whole != in_parts)) std::abort();
       break;
     }
     default:

@@ -84,6 +84,8 @@ def imports(c):
         run("journal", "append", name, "t", "-", input=saved, check=True)
         got = [e["message"] for e in c.json("a", "journal", "peek", name)]
         check(f"{saved} has the lines {lines}", got == lines, got)
+    got = run("journal", "append", "unmarked", "t", "-", input="\na\n".encode("utf-16-le"))
+    check("UTF-16 without a mark is refused", got[0] == 2 and "byte order mark" in got[2] and "no line was added" in got[2], got)
     check("empty queue entries are reported", "2 in all" in run("queue", "add", "gaps", "t", "-", input=b"a\n\n\nb\n")[2])
     got = run("job", "import", "-", input=b"# nightly\r0 3 * * * true\r0 4 * * * true\r")
     check("a crontab with CR line ends has its jobs", len(c.json("a", "job", "list")) == 2, got)

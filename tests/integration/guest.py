@@ -154,7 +154,7 @@ def without_a_home(folder):
 def saved_files(folder):
     text = 'name = "käthe"\nbind = "127.0.0.1:0"\nbootstrap = "single"\nlog = "info"\n'
     kinds = {"with a byte-order mark": b"\xef\xbb\xbf" + text.encode(), "with CRLF": text.replace("\n", "\r\n").encode(),
-             "in UTF-16": text.encode("utf-16"), "in UTF-16 without a mark": text.encode("utf-16-be")}
+             "in UTF-16": text.encode("utf-16"), "in big-endian UTF-16": ("\ufeff" + text).encode("utf-16-be")}
     for i, (kind, saved) in enumerate(kinds.items()):
         config = folder / f"saved-{i}.toml"
         config.write_bytes(saved)
@@ -163,6 +163,9 @@ def saved_files(folder):
         check(f"a file {kind} is read", line)
         p.terminate()
         p.communicate()
+    config.write_bytes(text.encode("utf-16-le"))
+    done = subprocess.run([COTERIE, "run", "--config", str(config)], capture_output=True, text=True, timeout=TIMEOUT)
+    check("UTF-16 without a mark is refused", done.returncode == 2 and "without a byte order mark" in done.stderr, done.stderr)
     for wrong, said in {'log = "loud"': "line 2: log must be debug, info, warn or error",
                         "seds = []": "line 2: seds is not a known setting: did you mean seeds?",
                         'seeds = "a"': "line 2: seeds must be a list of strings", "name = 7": "line 2: name must be a string"}.items():

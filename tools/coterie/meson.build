@@ -144,7 +144,7 @@ if sources.length() > 0 and have_libcoterie
   cli_options = {
     'include_directories': include_directories('.'),
     'dependencies': [api_dep, settings_dep, render_dep, net_dep, secure_dep, node_dep, zones_dep, base_dep, cli11_dep, tomlplusplus_dep,
-      nlohmann_json_dep, beast_dep, jemalloc_dep],
+      nlohmann_json_dep, jemalloc_dep],
     'override_options': merged,
   }
   cli = static_library('cli', sources, pic: true, kwargs: cli_options)

@@ -1,4 +1,5 @@
 sources = files(
   'envelope_test.cpp',
+  'text_encoding_test.cpp',
   'traceparent_test.cpp',
 )

@@ -44,6 +44,8 @@ TEST_CASE("a certificate is taken as people save it, and says whom it is for and
 
   CHECK(refusal("\xEF\xBB\xBF" + with_crlf(ours.certificate()),
                 "for db1\n\n" + with_crlf(node.certificate) + "\r\n\r\n", "\xEF\xBB\xBF" + node.key) == "");
+  CHECK(refusal("\xFF\xFE-", node.certificate, node.key).ends_with("save it as UTF-8"));
+  CHECK(refusal(ours.certificate(), node.certificate, "\xFE\xFF").ends_with("save it as UTF-8"));
   const auto all = node.key + node.certificate;  // in one file
   CHECK(refusal(ours.certificate(), all, all) == "");
   CHECK(refusal(authority("another").certificate() + ours.certificate(), node.certificate, node.key) == "");

@@ -15,6 +15,7 @@
 
 #include "base/hash.hpp"
 #include "base/shell_word.hpp"
+#include "base/utf8.hpp"
 #include "calendar/crontab_times.hpp"
 
 namespace coterie::command {
@@ -44,27 +45,6 @@ std::string_view take_word(std::string_view& s) {
   const auto word = s.substr(0, end);
   s.remove_prefix(std::min(s.find_first_not_of(blanks, end), s.size()));
   return word;
-}
-
-/// Without overlong forms and surrogates, as jobs want it.
-bool is_utf8(std::string_view s) {
-  const auto byte = [&](std::size_t i) { return i < s.size() ? static_cast<unsigned char>(s[i]) : 0u; };
-  for (std::size_t i = 0; i < s.size();) {
-    const unsigned lead = byte(i);
-    const std::size_t size = lead < 0x80   ? 1
-                             : lead < 0xc2 ? 0
-                             : lead < 0xe0 ? 2
-                             : lead < 0xf0 ? 3
-                             : lead < 0xf5 ? 4
-                                           : 0;
-    const unsigned least = lead == 0xe0 ? 0xa0 : lead == 0xf0 ? 0x90 : 0x80;
-    const unsigned most = lead == 0xed ? 0x9f : lead == 0xf4 ? 0x8f : 0xbf;
-    if (size == 0 || (size > 1 && (byte(i + 1) < least || byte(i + 1) > most))) return false;
-    for (std::size_t k = 2; k < size; ++k)
-      if ((byte(i + k) & 0xc0) != 0x80) return false;
-    i += size;
-  }
-  return true;
 }
 
 // ---- settings ------------------------------------------------------------------------------------------------------
@@ -167,7 +147,7 @@ class crontab_reader {
     if (line.empty() || line.starts_with('#')) return;
     try {
       if (line.find('\0') != line.npos) refuse_line("the line contains a zero byte: check that this is a text file");
-      if (!is_utf8(line)) refuse_line("the line is not UTF-8: save the file in that encoding");
+      if (!points_of(line)) refuse_line("the line is not UTF-8: save the file in that encoding");
       if (const auto s = setting_in(line))
         take_setting(*s);
       else

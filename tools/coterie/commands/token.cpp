@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/text_encoding.hpp"
 #include "commands.hpp"
 #include "secure/safe_file.hpp"
 #include "secure/tokens.hpp"
@@ -30,18 +31,19 @@ std::string read_token_file(const std::string& file) {
   return std::string(as_text(std::span(all).first(*size)));
 }
 
-/// Ignores a byte-order mark and surrounding white space.
+/// Ignores surrounding white space.
 std::string token_in_file(const token_options& o) {
-  const auto content = read_token_file(o.from);
-  std::string_view text = content;
-  if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
+  const std::string source = o.from == "-" ? "standard input" : o.from;
+  const auto content = decode_text(read_token_file(o.from));
+  if (!content) throw command_error(wrong_usage, fmt::format("{}: {}", source, content.error().message));
+  std::string_view text = *content;
   constexpr std::string_view space = " \t\r\n";
   text.remove_prefix(std::min(text.find_first_not_of(space), text.size()));
   text = text.substr(0, text.find_last_not_of(space) + 1);
   if (secure::id_in_token(text) != o.id)
     throw command_error(wrong_usage, fmt::format("{} does not contain a token that matches the given token name: "
                                                  "expected cot_{}_ followed by 32 to 256 random letters and digits",
-                                                 o.from == "-" ? "standard input" : o.from, o.id));
+                                                 source, o.id));
   return std::string(text);
 }
 

@@ -6,13 +6,13 @@
 #include <span>
 #include <tuple>
 
-#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/socket.h>
 
 #include "connection/tcp.hpp"
+#include "net/endpoint.hpp"
 #include "secure/datagram_guard.hpp"
 #include "wire/codec.hpp"
 
@@ -42,33 +42,26 @@ bytes ping_of_size(const datagram_target& to, std::size_t size) {
   return copy(secure::datagram_guard(to.keys, false, &secure::fill_random).seal({}, plain).front());
 }
 
-using socket_address = std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)>;
-
-/// Returns null unless the host is numeric.
-socket_address socket_address_of(const address& a) {
-  addrinfo wanted{}, *found = nullptr;
-  wanted.ai_socktype = SOCK_DGRAM;
-  wanted.ai_flags = AI_NUMERICHOST;
-  const int error = ::getaddrinfo(a.host.c_str(), std::to_string(a.port).c_str(), &wanted, &found);
-  return {error == 0 ? found : nullptr, &::freeaddrinfo};
-}
-
 /// Returns true if no attempt is answered. Each series has its own socket, so a late answer cannot count for the next.
 bool vanishes(const address& to, const std::string& bound, const bytes& ping) {
-  const auto where = socket_address_of(to);
-  if (!where) return false;
-  const owned_socket s(::socket(where->ai_family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  const auto host = net::numeric(to.host);
+  if (!host) return false;
+  const asio::ip::udp::endpoint where(*host, to.port);
+  const owned_socket s(::socket(where.protocol().family(), SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (s.fd < 0) return false;
   // If this machine lacks the address, which the check of the port reports, the socket stays unbound.
-  if (const auto from = socket_address_of({net::source_for(to.host, bound), 0}))
-    std::ignore = ::bind(s.fd, from->ai_addr, from->ai_addrlen);
+  if (const auto source = net::numeric(net::source_for(to.host, bound))) {
+    const asio::ip::udp::endpoint from(*source, 0);
+    std::ignore = ::bind(s.fd, from.data(), static_cast<socklen_t>(from.size()));
+  }
   const int never_fragment = IP_PMTUDISC_DO;
-  const bool v6 = where->ai_family == AF_INET6;
+  const bool v6 = host->is_v6();
   ::setsockopt(s.fd, v6 ? IPPROTO_IPV6 : IPPROTO_IP, v6 ? IPV6_MTU_DISCOVER : IP_MTU_DISCOVER, &never_fragment,
                sizeof never_fragment);
   for (int i = 0; i < ping_attempts; ++i) {
     // If the kernel has learned of a smaller path MTU, so does TCP, and there is no black hole.
-    if (::sendto(s.fd, ping.data(), ping.size(), 0, where->ai_addr, where->ai_addrlen) < 0 && errno == EMSGSIZE)
+    if (::sendto(s.fd, ping.data(), ping.size(), 0, where.data(), static_cast<socklen_t>(where.size())) < 0 &&
+        errno == EMSGSIZE)
       return false;
     if (wait_for(s.fd, POLLIN, in(ping_interval))) return false;
   }

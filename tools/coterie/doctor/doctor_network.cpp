@@ -4,13 +4,11 @@
 #include <cerrno>
 #include <chrono>
 #include <fstream>
-#include <memory>
 #include <set>
 #include <sstream>
 #include <system_error>
 #include <tuple>
 
-#include <netdb.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -19,6 +17,7 @@
 
 #include "doctor/doctor.hpp"
 #include "doctor/seed_probe.hpp"
+#include "net/endpoint.hpp"
 #include "net/host_names.hpp"
 #include "net/loopback.hpp"
 #include "net/routes.hpp"
@@ -78,18 +77,14 @@ process owner_of(const std::set<std::string>& inodes) {
 
 /// Takes the port for a moment, as a node would.
 int try_port(const address& at, bool udp) {
-  addrinfo wanted{}, *found = nullptr;
-  wanted.ai_socktype = udp ? SOCK_DGRAM : SOCK_STREAM;
-  wanted.ai_flags = AI_PASSIVE;
-  const auto host = net::host_to_bind(at.host);
-  if (!host || ::getaddrinfo(host->c_str(), fmt::format("{}", at.port).c_str(), &wanted, &found) != 0)
-    return EADDRNOTAVAIL;
-  const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> all(found, &::freeaddrinfo);
-  const int fd = ::socket(found->ai_family, found->ai_socktype | SOCK_CLOEXEC, 0);
+  const auto host = net::numeric(net::host_to_bind(at.host).value_or(""));
+  if (!host) return EADDRNOTAVAIL;
+  const asio::ip::tcp::endpoint where(*host, at.port);
+  const int fd = ::socket(where.protocol().family(), (udp ? SOCK_DGRAM : SOCK_STREAM) | SOCK_CLOEXEC, 0);
   if (fd < 0) return errno;
   const int on = 1;
   if (!udp) ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-  const int error = ::bind(fd, found->ai_addr, found->ai_addrlen) == 0 ? 0 : errno;
+  const int error = ::bind(fd, where.data(), static_cast<socklen_t>(where.size())) == 0 ? 0 : errno;
   ::close(fd);
   return error;
 }

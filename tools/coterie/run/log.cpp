@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include "shell/new_file.hpp"
@@ -29,8 +30,7 @@ std::string local_time() {
   const auto t = std::time(nullptr);
   tm parts{};
   ::localtime_r(&t, &parts);
-  return fmt::format("{:04}-{:02}-{:02} {:02}:{:02}:{:02}", parts.tm_year + 1900, parts.tm_mon + 1, parts.tm_mday,
-                     parts.tm_hour, parts.tm_min, parts.tm_sec);
+  return fmt::format("{:%F %T}", parts);
 }
 
 /// Child processes inherit JOURNAL_STREAM, so it counts only if it describes standard error (systemd.exec(5)).

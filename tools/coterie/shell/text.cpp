@@ -54,12 +54,9 @@ bool line_source::read(bool wait) {
   if (n < 0 && (errno == EINTR || errno == EAGAIN)) return true;
   if (n < 0) throw command_error(failed, "cannot read the input: " + reason(errno));
   text_.erase(0, std::exchange(at_, 0));
-  if (n > 0) {
-    decoder_.add({room.data(), static_cast<std::size_t>(n)}, text_);
-  } else {
-    decoder_.end(text_);
-    ended_ = true;
-  }
+  ended_ = n == 0;
+  if (const auto added = decoder_.add({room.data(), static_cast<std::size_t>(n)}, ended_, text_); !added)
+    throw command_error(wrong_usage, added.error().message);
   if (line_end_ == 0 && text_.find('\n') != text_.npos) line_end_ = '\n';
   if (line_end_ == 0 && (ended_ || text_.size() > most_before_first_lf)) line_end_ = '\r';
   if (line_end_ == '\r') std::ranges::replace(text_, '\r', '\n');

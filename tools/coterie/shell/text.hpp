@@ -10,12 +10,12 @@
 
 #include "base/shell_word.hpp"
 #include "base/spelling.hpp"
+#include "base/text_encoding.hpp"
 #include "settings/text_file.hpp"
 
 namespace coterie::command {
 
 using settings::expand_home;
-using settings::text_decoder;
 
 /// A whole file as UTF-8. Throws command_error when it can't be read, is too large, or is no text.
 std::string read_text(const std::string& file, std::size_t max_bytes = 1u << 20);
@@ -26,7 +26,7 @@ std::string read_standard_input(const char* what, std::size_t max);
 class line_source {
  public:
   explicit line_source(int fd) : fd_(fd) {}
-  /// Waits for it. Throws command_error for a read error, or a line of more than 16 MiB.
+  /// Waits for it. Throws command_error for a read error, input that is not text, or a line of more than 16 MiB.
   std::optional<std::string> next();
   /// next() would give one at once.
   bool ready();
