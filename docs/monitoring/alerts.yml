@@ -9,8 +9,7 @@ groups:
           group by (cluster, instance, node) (coterie_node_info and on (instance) coterie_quorum == 0)
           and on (cluster) (coterie_node_info and on (instance) coterie_quorum == 1)
       # One series for each subject of a warning or a critical condition, however many nodes report it. An isolated node sees
-      # the rest of the cluster as down, so its reports about the quorum and about other nodes are ignored. The last part
-      # covers nodes before 1.0.0, which name no subjects.
+      # the rest of the cluster as down, so its reports about the quorum and about other nodes are ignored.
       - record: coterie:condition
         expr: |
           group by (cluster, code, severity, subject_type, subject) (
@@ -21,13 +20,6 @@ groups:
                 coterie_condition_subjects{subject_type="node", subject!=""} and on (instance) coterie:isolated_node
                 unless on (instance, subject) label_replace(coterie:isolated_node, "subject", "$1", "node", "(.*)")
               )
-            ) * on (instance) group_left (cluster) coterie_node_info
-          )
-          or on (cluster, code) group by (cluster, code, severity) (
-            (
-              coterie_conditions{severity!="notice"} > 0
-              unless on (instance) coterie_condition_subjects
-              unless (coterie_conditions{code=~"no_quorum|sole_voter_down|majority_lost"} and on (instance) coterie:isolated_node)
             ) * on (instance) group_left (cluster) coterie_node_info
           )
       # The same series, which stay at 0 for a while after their condition has ended.

@@ -35,12 +35,12 @@ def node_down(nodes: str) -> list[str]:
 
 
 def condition(code: str, *subjects: str, during: list[int] | None = None) -> dict[str, object]:
-    """Returns the series of a condition. `during` is 1 in its minutes. A node before 1.0.0 names no subjects."""
+    """Returns the series of a condition. `during` is 1 in its minutes."""
     severity, subject_type = KINDS[code]
     labels, minutes = f'code="{code}",severity="{severity}"', during or [1] * MINUTES
     named = {f'coterie_condition_subjects{{{labels},subject_type="{subject_type}"' + (f',subject="{subject}"}}' if subject else "}"):
              [present or STALE for present in minutes] for subject in subjects}
-    return {f"coterie_conditions{{{labels}}}": [present * max(len(subjects), 1) for present in minutes], **named}
+    return {f"coterie_conditions{{{labels}}}": [present * len(subjects) for present in minutes], **named}
 
 
 def without_quorum(node: str, missing: str) -> dict[str, object]:
@@ -78,10 +78,6 @@ SCENARIOS = [
              {**MISS_C, "c": without_quorum("c", "a") | condition("sole_voter_down", "a")}),
     Scenario("an isolated node has faults of its own", [ISOLATED, *about("future", "c"), *about("disk_full", "c")],
              {"c": without_quorum("c", "ab") | condition("future", "c") | condition("disk_full", "c")}),
-    Scenario("an older follower is isolated", [ISOLATED, *about("member_unreachable", "c")],
-             {**MISS_C, "c": {"coterie_quorum": 0, **condition("no_quorum"), **condition("member_unreachable")}}),
-    Scenario("older nodes have no quorum", ["CoterieCriticalCondition critical cluster=shop code=no_quorum"],
-             {node: {"coterie_quorum": 0, **condition("no_quorum")} for node in "abc"}),
     Scenario("all nodes are down", [*node_down("abc"), "CoterieAllNodesDown critical cluster=shop"], down="abc"),
     Scenario("all targets have disappeared", ["CoterieAllNodesDown critical"], removed="abc"),
     Scenario("one of two clusters is down", [*node_down("xyz"), "CoterieAllNodesDown critical cluster=bank"], down="xyz", clusters=TWO_CLUSTERS),
@@ -89,7 +85,6 @@ SCENARIOS = [
     Scenario("a notice", [], {node: condition("queue_paused", "mail") for node in "abc"}),
     Scenario("a warning on every node", about("dead_letters", "mail", "sms"), {node: condition("dead_letters", "mail", "sms") for node in "abc"}),
     Scenario("a warning without a subject", about("unencrypted", ""), {node: condition("unencrypted", "") for node in "abc"}),
-    Scenario("a warning on older nodes", ["CoterieCondition warning cluster=shop code=dead_letters"], {node: condition("dead_letters") for node in "abc"}),
     Scenario("a link fails three times", about("member_unreachable", "c", alert=RECURRING),
              {node: condition("member_unreachable", "c", during=THRICE) for node in "ab"}),
     Scenario("a link fails twice", [], {node: condition("member_unreachable", "c", during=TWICE) for node in "ab"}),
