@@ -13,6 +13,9 @@ using feature_level = std::uint16_t;
 
 inline constexpr feature_level first_level = 1, newest_level = 10;
 
+/// The level of the previous release, and the lowest at which a cluster serves. Below it, a node only replays the log.
+inline constexpr feature_level base_level = 9;
+
 /// The first level that has each feature. Code compares with these names, never with a number.
 namespace level_with {
 /// A leader can set the time of the log back.
