@@ -173,7 +173,7 @@ def judge(h: hosts, tell: Tell, when: str) -> None:
     goes_on(h)
     h.ask("pause")
     first = h.names[0]
-    eventually(lambda: h.json(first, "journal", "append", "orders", "order", "last", "--key", "last"))
+    eventually(lambda: h.json(first, "journal", "append", "orders", "order", "last", "--idempotency-key", "last"))
     eventually(lambda: any(line.endswith(" last") for line in h.lines(first, "seen")))
     entries = eventually(lambda: h.json(first, "journal", "peek", "orders", "--max", "10000"))
     journal = [f"{e['id']} {e['message']}" for e in entries]

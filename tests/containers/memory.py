@@ -28,7 +28,7 @@ def values(count, length):
     """Keys have 24 bytes."""
     def fill(c):
         for first in range(0, count, 1000):
-            call(c, "kv", "step", *(word for n in range(first, first + 1000) for word in ("--put", f"shop/article/{n:011}", text(length))))
+            call(c, "kv", "txn", *(word for n in range(first, first + 1000) for word in ("--put", f"shop/article/{n:011}", text(length))))
     return fill
 
 

@@ -47,7 +47,7 @@ def sockets(nodes):
 
 
 def tokens(nodes, tls, plain, trust):
-    secret = token(nodes, "shop", "--names", "shop.,shop_")
+    secret = token(nodes, "shop", "--prefixes", "shop.,shop_")
     shop, reader = door(tls, secret, trust), door(plain, token(nodes, "look", "--role", "read"))
     same("a token counts at once, at another node and over TLS", shop("PUT", "values/shop.x", "the value").status, 200)
     same("none, a wrong one and half a one do not",
@@ -68,7 +68,7 @@ def tokens(nodes, tls, plain, trust):
     same("it frees no lock of another", shop("DELETE", "locks/shop.own", fence=fence).code, "not_owner")
 
     nodes.must("a", "token", "remove", "shop")
-    brief = door(plain, token(nodes, "brief", "--lasts", "1ms"))
+    brief = door(plain, token(nodes, "brief", "--ttl", "1ms"))
     check("a token ends", eventually(lambda: brief("GET", "status").code == "no_token"))
     given = "cot_given_" + "Ab3" * 11
     (nodes.folder / "given").write_text(f"\ufeff{given}\r\n")

@@ -51,7 +51,7 @@ def mistakes() -> None:
     for words, message in {
         "kv set k v": "did you mean put?", "queue ls": "did you mean list?", "help kv set": "did you mean put?",
         "help nothing": "has no command 'nothing'", "run --seed a": "did you mean --seeds?", "run --seds=a": "did you mean --seeds?",
-        "kv get k --jsn": "did you mean --json?", "--nod a status": "did you mean --node?", "kv step --frobnicate": "has no option --frobnicate",
+        "kv get k --jsn": "did you mean --json?", "--nod a status": "did you mean --node?", "kv txn --frobnicate": "has no option --frobnicate",
         "run --join a": "did you mean --seeds?", "run --peers=a,b": "did you mean --seeds?", "run --data-dir a": "did you mean --data?",
         "completion csh": "bash,zsh,fish", "journal add j t m": "'coterie journal append'",
         "force-leave c": "did you mean 'coterie remove NODE'?", "join 10.0.0.1": "'coterie run --seeds HOST:PORT'", "info": "'coterie status'",

@@ -17,9 +17,9 @@ def numbers(c):
     for typed, value in [("010", 10), ("08", 8), ("-010", -10), ("+7", 7), ("0x10", 16), (str(-2**63), -2**63)]:
         got = c.run("a", "kv", "add", f"n{typed}", "--", typed)
         check(f"{typed} adds {value}", got[1] == f"{value}\n", got)
-    c.must("a", "kv", "step", "--add", "007", "010")
+    c.must("a", "kv", "txn", "--add", "007", "010")
     check("a transaction reads its amount as decimal, and its key as text", c.run("a", "kv", "get", "007")[1] == "10")
-    for words in ["kv add k 99999999999999999999", f"kv add k {2**63}", "kv step --add k 99999999999999999999",
+    for words in ["kv add k 99999999999999999999", f"kv add k {2**63}", "kv txn --add k 99999999999999999999",
                   "kv put k v --if-revision=-1", "lock break l 99999999999999999999"]:
         got = c.run("a", *words.split())
         check(f"{words} is refused", got[0] == 2 and "not a whole number" in got[2], got)

@@ -231,7 +231,7 @@ def fill(folder, leave):
 
 def append_once(c, node, text):
     """Appends through a node whose short session may expire meanwhile."""
-    return eventually(lambda: c.run(node, "journal", "append", "orders", "t", text, "--key", text)[0] == 0)
+    return eventually(lambda: c.run(node, "journal", "append", "orders", "t", text, "--idempotency-key", text)[0] == 0)
 
 
 def lost_writes(c):
@@ -424,7 +424,7 @@ def journals(c):
     def appender(node):
         for i in iter(lambda: next(numbers, None), None):
             for other in [node] + [n for n in "abc" if n != node]:
-                status, out, _ = c.run(other, "journal", "append", "orders", "t", f"m{i}", "--key", f"k{i}")
+                status, out, _ = c.run(other, "journal", "append", "orders", "t", f"m{i}", "--idempotency-key", f"k{i}")
                 if status == 0:
                     with lock:
                         acknowledged[int(out)] = f"m{i}"

@@ -121,7 +121,7 @@ def paths(c: cluster) -> None:
 
 
 def schedules(c):
-    c.must("a", "job", "add", "fail", "--every", "1d", "--runner", "fail", "--retries", "2", "--retry-pause", "200ms")
+    c.must("a", "job", "add", "fail", "--every", "1d", "--runner", "fail", "--retries", "2", "--retry-backoff", "200ms")
     c.must("a", "job", "run", "fail")
     check("a failed run is repeated", eventually(lambda: outcomes(c, "b", "fail") == ["failed"] * 3))
     warned = lambda: " ".join(c.json("b", "status")["warnings"])
@@ -135,7 +135,7 @@ def schedules(c):
 
 
 def chains(c: cluster) -> None:
-    added = c.run("a", "job", "add", "upload", "--after", "say", "--runner", "fail", "--retries", "1", "--retry-pause", "0s", "--on-failure", "alarm")
+    added = c.run("a", "job", "add", "upload", "--after", "say", "--runner", "fail", "--retries", "1", "--retry-backoff", "0s", "--on-failure", "alarm")
     check("a job may follow another", "runs after each success of say" in added[1] and "after say" in c.run("b", "job", "list")[1], added)
     c.must("b", "job", "run", "say")
 

@@ -88,7 +88,7 @@ def steps(c: cluster) -> None:
     sums = [kv("add", "visits", *amount)[1] for amount in ((), ("41",), ("-50",))]
     check("a counter counts", sums == ["1\n", "42\n", "-8\n"], sums)
     check("only what is a number", "not an integer" in kv("add", "shop/open")[2])
-    words = ["step", "--if", "owner/a=b", "0", "--put", "owner/a=b", "17", "--put", "owner/c", "", "--add", "visits", "-2", "--remove", "large"]
+    words = ["txn", "--if", "owner/a=b", "0", "--put", "owner/a=b", "17", "--put", "owner/c", "", "--add", "visits", "-2", "--remove", "large"]
     first, again = kv(*words), kv(*words)
     found = [(e["key"], e["value"], e["revision"]) for e in c.json("a", "kv", "list", "owner/", "--values")["entries"]]
     check("a step has one revision", found == [("owner/a=b", "17", int(first[1])), ("owner/c", "", int(first[1]))], (first, found))
@@ -104,7 +104,7 @@ def ends(c):
     # A node that stops during an election cannot close its session, which then has to expire.
     c.stop("c")
     c.start("c", "--session-ttl", "3s")
-    entry = eventually(lambda: c.run("c", "kv", "put", "here/c", "1", "--ends-with-node")[0] == 0 and c.json("a", "kv", "get", "here/c"))
+    entry = eventually(lambda: c.run("c", "kv", "put", "here/c", "1", "--ephemeral")[0] == 0 and c.json("a", "kv", "get", "here/c"))
     check("it is shown with whom a value ends", entry["node"] == "c", entry)
     c.stop("c")
     check("and is gone with that node", eventually(lambda: c.run("a", "kv", "get", "here/c")[0] == 1))

@@ -127,10 +127,10 @@ def failure_notices(n: Node) -> None:
 
 
 def filters(n: Node) -> None:
-    dead, = n.add("mixed hook x --key k")
+    dead, = n.add("mixed hook x --idempotency-key k")
     n.reject_all("mixed")
     ready, blocked = n.add("mixed letter - --group g", b"one\n\x1b[2Jtwo\n")
-    delayed, = n.add("mixed letter x --delay 1h --key d")
+    delayed, = n.add("mixed letter x --delay 1h --idempotency-key d")
     for words, wanted in [("", [dead, ready, blocked, delayed]), ("--state blocked,delayed", [blocked, delayed]), ("--failed", [dead]),
                           ("--search ROUTE", [dead]), ("--group g --newest-first", [blocked, ready]), ("--type letter --max 1", [ready])]:
         same(f"queue entries {words}", n.entries("mixed " + words), wanted)
@@ -142,14 +142,14 @@ def filters(n: Node) -> None:
     n.out(f"queue retry mixed {delayed}")
     same("a delayed entry is retried now", n.entry("mixed", delayed, "state"), ["ready"])
     n.out(f"queue remove mixed {delayed}")
-    same("a removed entry keeps its key", n.add("mixed t x --key d"), [delayed])
+    same("a removed entry keeps its key", n.add("mixed t x --idempotency-key d"), [delayed])
     n.out("queue release-key mixed d")
     n.out(f"queue remove mixed {dead} --release-key")
-    again = n.add("mixed t x --key d") + n.add("mixed t x --key k")
+    again = n.add("mixed t x --idempotency-key d") + n.add("mixed t x --idempotency-key k")
     same("cancel --all obeys a filter", n.json("queue cancel mixed --all --group g --yes")["cancelled"], 2)
     same("released keys add new entries", n.entries("mixed"), again)
     n.out("queue purge mixed --yes --release-keys")
-    check("a purge can release keys", n.add("mixed t x --key k")[0] > max(again))
+    check("a purge can release keys", n.add("mixed t x --idempotency-key k")[0] > max(again))
 
 
 def bulk(n: Node) -> None:

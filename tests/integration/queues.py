@@ -46,10 +46,10 @@ def drained(c: cluster, name: str, *words: str) -> list[dict[str, Any]]:
 
 
 def adding(c: cluster) -> None:
-    first = add(c, "mail", "grüße 🦊", "--key", "k")
-    status, out, errors = queue(c, "add", "mail", "t", "again", "--key", "k")
+    first = add(c, "mail", "grüße 🦊", "--idempotency-key", "k")
+    status, out, errors = queue(c, "add", "mail", "t", "again", "--idempotency-key", "k")
     check("a key adds once, and says so", (status, [int(out)]) == (0, first) and "nothing was added" in errors, (first, out, errors))
-    same("also in JSON", json.loads(queue(c, "add", "mail", "t", "again", "--key", "k", "--json")[1]), {"id": first[0], "duplicate": True})
+    same("also in JSON", json.loads(queue(c, "add", "mail", "t", "again", "--idempotency-key", "k", "--json")[1]), {"id": first[0], "duplicate": True})
     lines = add(c, "mail", "-", "--group", "g", text="\ufeffone\r\n\r\n-3")
     add(c, "mail", "urgent", "--priority", "9")
     later = json.loads(queue(c, "add", "mail", "t", "later", "--delay", "1h", "--expires", "2d", "--json")[1])["id"]
@@ -65,14 +65,14 @@ def adding(c: cluster) -> None:
 
 def slips(c: cluster) -> None:
     for words, status, said in [
-        ("add mail t - --key k", 2, "identifies a single entry"), ("add mail t m --priority 10", 2, "--priority"),
+        ("add mail t - --idempotency-key k", 2, "identifies a single entry"), ("add mail t m --priority 10", 2, "--priority"),
         ("add mail t m --delay soon", 2, "not a duration"), ("add mail t m --delay 2s --expires 1s", 1, "expire before"),
         ("work mail cat", 2, "coterie queue work NAME -- COMMAND"), ("work mail", 2, "needs a command"),
-        ("work mail --at-a-time 0 -- cat", 2, "--concurrency"), ("wok mail", 2, "did you mean work"),
+        ("work mail --concurrency 0 -- cat", 2, "--concurrency"), ("wok mail", 2, "did you mean work"),
         ("show none", 1, "there is no queue"), ("retry none --all", 1, "there is no queue"), ("remove none --whole-queue", 1, "there is no queue"),
         ("retry mail", 2, "--all"), ("retry mail 1 --all", 2, "excludes"), ("retry mail 1x", 2, "not a whole number"),
         ("retry mail 0999", 1, "no entry 999 among its dead letters"), ("remove mail", 2, "--whole-queue"),
-        ("set mail --attempts 0", 1, "attempts"), ("set mail --most-entries=-1", 2, "not a whole number"),
+        ("set mail --attempts 0", 1, "attempts"), ("set mail --max-entries=-1", 2, "not a whole number"),
     ]:
         done = queue(c, *words.split())
         check(f"queue {words}: {said}", done[0] == status and said in done[2], done)
@@ -81,15 +81,15 @@ def slips(c: cluster) -> None:
 
 
 def failing(c: cluster) -> None:
-    c.must("a", "queue", "set", "hooks", "--attempts", "2", "--most-bytes", "2MiB")
-    c.must("a", "queue", "set", "hooks", "--pause", "6h")
+    c.must("a", "queue", "set", "hooks", "--attempts", "2", "--max-bytes", "2MiB")
+    c.must("a", "queue", "set", "hooks", "--backoff", "6h")
     check("a long pause raises the longest one", shown(c, "hooks")["options"]["longest_pause_ms"] == 6 * 3_600_000)
-    c.must("a", "queue", "set", "hooks", "--pause", "10ms", "--most-entries", "3")
+    c.must("a", "queue", "set", "hooks", "--backoff", "10ms", "--max-entries", "3")
     check("set keeps what is not named", {"attempts": 2, "pause_ms": 10, "most_bytes": 2 << 20}.items() <= shown(c, "hooks")["options"].items())
     ids = add(c, "hooks", "-", text="refuse\nfail\nsilent\n")
     check("a full queue refuses", queue(c, "add", "hooks", "t", "more")[0] == 1)
     for command, status in (("/no/such/command", 127), (str(c.folder), 126)):
-        done = queue(c, "work", "hooks", "--at-a-time", "2", "--", command)
+        done = queue(c, "work", "hooks", "--concurrency", "2", "--", command)
         check("a command that can't start ends the work", done[0] == status and "cannot run" in done[2], done)
     check("and costs no attempt", comes_to(c, "hooks", due=3, taken=0) and shown(c, "hooks")["totals"]["failed"] == 0, shown(c, "hooks"))
     worker = background(c, "b", "queue", "work", "hooks", "--", "sh", "-c", r"""case $(cat) in
@@ -107,7 +107,7 @@ def failing(c: cluster) -> None:
     check("retry makes one due", queue(c, "retry", "hooks", str(ids[1]))[0] == 0 and [e["id"] for e in drained(c, "hooks")] == ids[1:2])
     check("or all", json.loads(queue(c, "retry", "hooks", "--all", "--json")[1])["retried"] == ids[::2])
     c.must("a", "queue", "work", "hooks", "--drain", "--", "sh", "-c", "exit 65")
-    check("all that are aside can be removed", queue(c, "remove", "hooks", "--aside")[1] == "2 entries are removed\n" and comes_to(c, "hooks", aside=0))
+    check("all that are aside can be removed", queue(c, "remove", "hooks", "--dead-letters")[1] == "2 entries are removed\n" and comes_to(c, "hooks", aside=0))
     check("and the queue", comes_to(c, "hooks", places=0) and queue(c, "remove", "hooks", "--whole-queue")[0] == 0 and not shown(c, "hooks"))
 
 
@@ -130,11 +130,11 @@ def large(c: cluster) -> None:
     """More at once than a node keeps for one connection."""
     count, size = 70, 2**20
     ids = add(c, "large", "-", text=("x" * size + "\n") * count)
-    status, out, errors = queue(c, "work", "large", "--drain", "--at-a-time", "100", "--", "wc", "-c")
+    status, out, errors = queue(c, "work", "large", "--drain", "--concurrency", "100", "--", "wc", "-c")
     check("many entries of 1 MiB at a time", len(ids) == count and status == 0 and sum(int(n) > size for n in out.split()) == count
           and "was lost" not in errors, (status, out, errors))
     add(c, "wide", "-", text="".join(letter * 200_000 + "\n" for letter in "abcd"))
-    check("lines of commands are not mixed", sorted(e["message"] for e in drained(c, "wide", "--at-a-time", "4")) == [x * 200_000 for x in "abcd"])
+    check("lines of commands are not mixed", sorted(e["message"] for e in drained(c, "wide", "--concurrency", "4")) == [x * 200_000 for x in "abcd"])
 
 
 def signals(c: cluster) -> None:

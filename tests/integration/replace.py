@@ -44,7 +44,7 @@ def stop_without_successor() -> None:
             c.start("h", "--advertise", f"127.0.0.1:{free_ports(1)[0]}")
             c.all_ready("h")
             c.wait(4)
-            c.must("a", "kv", "put", "--ends-with-node", "alive", "yes")
+            c.must("a", "kv", "put", "--ephemeral", "alive", "yes")
             check("a stops gracefully", c.stop("a") == 0)
             status, _, error = c.run("b", "kv", "get", "alive")
             check("it has closed its session", status == NOT_FOUND, (status, error))

@@ -21,7 +21,7 @@ def peak_mib(nodes):
 
 def start(nodes):
     nodes.start("a", "--bootstrap", "single")
-    eventually(lambda: nodes.run("a", "queue", "set", "mail", "--key-window", "1h")[0] == 0)
+    eventually(lambda: nodes.run("a", "queue", "set", "mail", "--dedup-window", "1h")[0] == 0)
 
 
 def add(nodes, batch):

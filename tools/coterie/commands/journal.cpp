@@ -52,7 +52,7 @@ int journal_append(const common& c, const std::string& name, const std::string& 
   }
   if (!key.empty())
     throw command_error(wrong_usage,
-                        "--idempotency-key (--key) identifies a single append, so it cannot be combined with the "
+                        "--idempotency-key identifies a single append, so it cannot be combined with the "
                         "argument '-', which reads one entry per line from standard input");
   const auto add = [&](const std::vector<std::string>& lines) {
     wire::append_journal batch{name, "", {}, guard};

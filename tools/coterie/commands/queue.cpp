@@ -163,7 +163,7 @@ int queue_add(const common& c, const std::string& name, const queue_add_options&
                         "one entry per line from standard input");
   if (by_lines && !item.key.empty())
     throw command_error(wrong_usage,
-                        "--idempotency-key (--key) identifies a single entry, so it cannot be combined with the "
+                        "--idempotency-key identifies a single entry, so it cannot be combined with the "
                         "argument '-', which reads one entry per line from standard input");
   const bool needs_control = o.wait || item.binary || item.handler_timeout != ms(0) || !item.traceparent.empty();
   if (item.binary && item.message == "-")

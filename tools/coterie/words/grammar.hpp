@@ -1,7 +1,5 @@
 // The words of the command line: which commands there are, with which options. Each group of commands has a file beside
 // this one. Knows no node.
-//
-// An option declared as "--name,--alias" accepts both names, but help and errors show only the first.
 #pragma once
 
 #include <functional>

@@ -16,8 +16,8 @@
 
 namespace coterie::command {
 
-/// Unlike CLI11's formatter, this one hides aliases and wraps long lines. In a command's footer, each indented line is
-/// an example, and each other line is a paragraph.
+/// Unlike CLI11's formatter, this one shows only an option's first name, and wraps long lines. In a command's footer,
+/// each indented line is an example, and each other line is a paragraph.
 class help_formatter : public CLI::FormatterBase {
  public:
   explicit help_formatter(bool runs_program) : runs_program_(runs_program) {}
@@ -62,7 +62,7 @@ class help_formatter : public CLI::FormatterBase {
   static std::vector<row> command_rows(const CLI::App& app) {
     std::vector<row> all;
     for (const auto* s : app.get_subcommands(nullptr))
-      if (!s->get_group().empty()) all.push_back({s->get_group(), s->get_name(), s->get_description()});
+      all.push_back({s->get_group(), s->get_name(), s->get_description()});
     return all;
   }
 

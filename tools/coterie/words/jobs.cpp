@@ -79,7 +79,7 @@ class job_words : word_group {
         ->allow_extra_args(false);
     a->add_option("--keep", job_.keep, "Keep the job and its history for this long after its final run [default: 7d]")
         ->type_name("DURATION");
-    a->add_option("--retry-backoff,--retry-pause", job_.retry_pause,
+    a->add_option("--retry-backoff", job_.retry_pause,
                   "Wait this long before the first retry; the delay doubles with each retry [default: 30s]")
         ->type_name("DURATION");
     a->add_option("--jitter", job_.jitter,

@@ -21,7 +21,7 @@ class journal_words : word_group {
         ->required();
     a->add_option("MESSAGE", text_, "The message, or - to append one entry for each line of standard input")
         ->required();
-    a->add_option("--idempotency-key,--key", key_,
+    a->add_option("--idempotency-key", key_,
                   "Deduplicate by this key, so that retrying the command does not append twice")
         ->type_name("KEY");
     auto* lock =

@@ -14,8 +14,7 @@ class kv_words : word_group {
     r->add_option("KEY", key_, "The key to read")->required();
     add_stale(r);
     changes(g);
-    add_transaction(g, "txn");
-    add_transaction(g, "step")->group("");  // The released name, hidden from the help.
+    add_transaction(g);
     lists(g);
   }
 
@@ -52,7 +51,7 @@ class kv_words : word_group {
     p->add_option("VALUE", text_, "The value, or - to read it unchanged from standard input")->required();
     add_ttl(p, "Expire the key after this duration, e.g. 10s or 30m [default: never]");
     add_conditions(p);
-    p->add_flag("--ephemeral,--ends-with-node", value_.ends_with_node,
+    p->add_flag("--ephemeral", value_.ends_with_node,
                 "Remove the key when this node's session (its lease) ends, e.g. because the node stops or is cut off "
                 "from the cluster");
     auto* t =
@@ -81,10 +80,9 @@ class kv_words : word_group {
         ->excludes(add_conditions(x));
   }
 
-  CLI::App* add_transaction(CLI::App* g, const char* command_name) {
-    auto* s =
-        add(g, command_name, "Change keys, queues and journals in one atomic transaction, and print the new revision",
-            [this] { return kv_take_step(c, step_, value_); });
+  void add_transaction(CLI::App* g) {
+    auto* s = add(g, "txn", "Change keys, queues and journals in one atomic transaction, and print the new revision",
+                  [this] { return kv_take_step(c, step_, value_); });
     const auto add_part = [s](const char* name, auto& all, const char* shape, const char* help) {
       return s->add_option(name, all, help)->type_name(shape)->allow_extra_args(false);
     };
@@ -100,7 +98,6 @@ class kv_words : word_group {
     add_ttl(s, "Set this TTL on the keys written by --put and on any new counters created by --add [default: never]");
     add_lock(s);
     add_other_services(s);
-    return s;
   }
 
   static CLI::Option* add_messages(CLI::App* s, const char* name, std::vector<addressed_message>& to,

@@ -21,7 +21,7 @@ class message_words : word_group {
     });
     i->add_option("NAME", name_, "The name of the cache")->required();
     has_key_ = i->add_option("KEY", key_, "The key to invalidate [default: all keys]");
-    i->add_option("--tag,--mark", mark_, "Invalidate only the entries with this tag")
+    i->add_option("--tag", mark_, "Invalidate only the entries with this tag")
         ->type_name("TAG")
         ->check(not_empty())
         ->excludes(has_key_);

@@ -71,7 +71,7 @@ class queue_words : word_group {
         ->required();
     a->add_option("MESSAGE", add_.item.message, "The message, or - to add one entry for each line of standard input")
         ->required();
-    a->add_option("--idempotency-key,--key", add_.item.key,
+    a->add_option("--idempotency-key", add_.item.key,
                   "Make retries safe: add nothing if an entry with this key was already added within the queue's "
                   "deduplication window")
         ->type_name("KEY")
@@ -93,7 +93,7 @@ class queue_words : word_group {
       return queue_work(c, work_);
     });
     show_command_argument(w);
-    w->add_option("--concurrency,--at-a-time", work_.at_a_time, "Process up to this many entries in parallel")
+    w->add_option("--concurrency", work_.at_a_time, "Process up to this many entries in parallel")
         ->check(not_empty())
         ->check(CLI::Range(1, 1'000))
         ->capture_default_str();
@@ -211,7 +211,7 @@ class queue_words : word_group {
       return queue_order(c, name_, machine::entry_order::remove, selection(bit_of(machine::entry_state::dead)));
     });
     auto* ids = add_ids(x);
-    auto* aside = x->add_flag("--dead-letters,--aside", all_entries_, "Remove all dead letters")->excludes(ids);
+    auto* aside = x->add_flag("--dead-letters", all_entries_, "Remove all dead letters")->excludes(ids);
     auto* release = add_release_key(x, "--release-key");
     x->add_flag("--whole-queue", whole_, "Delete the queue and all its entries; this fails while the queue has workers")
         ->excludes(ids, aside, release);
@@ -264,15 +264,15 @@ class queue_words : word_group {
     add_change(s, "--attempts", &queue_options::attempts,
                "Dead-letter an entry after this many failed attempts [default: 10]");
     add_duration(
-        s, "--backoff,--pause", [this](ms d) { change_backoff(d); },
+        s, "--backoff", [this](ms d) { change_backoff(d); },
         "Wait this long before the first retry; the delay doubles with each failure [default: 10s]");
-    add_change(s, "--max-backoff,--longest-pause", &queue_options::longest_pause,
+    add_change(s, "--max-backoff", &queue_options::longest_pause,
                "Limit the delay between retries to this duration [default: 1h]");
-    add_change(s, "--dedup-window,--key-window", &queue_options::key_window,
+    add_change(s, "--dedup-window", &queue_options::key_window,
                "Remember idempotency keys for this long [default: 10m]");
-    add_change(s, "--max-entries,--most-entries", &queue_options::most_entries,
+    add_change(s, "--max-entries", &queue_options::most_entries,
                "Refuse new entries when the queue holds this many, including dead letters [default: 1000000]");
-    add_change(s, "--max-bytes,--most-bytes", &queue_options::most_bytes,
+    add_change(s, "--max-bytes", &queue_options::most_bytes,
                "Limit the total size of all entries, e.g. 500MB or 2GiB [default: 1GiB]")
         ->type_name("SIZE")
         ->transform(byte_size());

@@ -15,6 +15,7 @@ struct option_maker {
   CLI::App* app;
   const settings::setting& row;
   run_options& all;
+  // Help and errors show only the first of two names.
   const std::string name = released_name(row) == row.name ? fmt::format("--{}", row.name)
                                                           : fmt::format("--{},--{}", row.name, released_name(row));
   const std::string help = std::holds_alternative<settings::range>(row.may)

@@ -196,8 +196,7 @@ std::string completions_for(std::vector<std::string> words) {
   } else if (const auto* o = p.receiver()) {
     for (const auto& value : values_for(*o, p.node)) offer(value, "");
   } else {
-    for (const auto* s : p.command->get_subcommands(nullptr))
-      if (!s->get_group().empty()) offer(s->get_name(), s->get_description());
+    for (const auto* s : p.command->get_subcommands(nullptr)) offer(s->get_name(), s->get_description());
   }
   return lines;
 }

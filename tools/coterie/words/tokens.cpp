@@ -19,7 +19,7 @@ class token_words : word_group {
         ->type_name("ROLE")
         ->check(CLI::IsMember({"read", "write", "operate"}))
         ->capture_default_str();
-    a->add_option("--prefixes,--names", token_.names,
+    a->add_option("--prefixes", token_.names,
                   "Restrict the token to locks, keys, queues and other objects whose names start with one of these "
                   "prefixes [default: no restriction]")
         ->type_name("PREFIX,...")
@@ -27,7 +27,7 @@ class token_words : word_group {
         ->allow_extra_args(false)
         ->check(not_empty());
     add_duration(
-        a, "--ttl,--lasts", [this](ms d) { token_.lasts = d; },
+        a, "--ttl", [this](ms d) { token_.lasts = d; },
         "Expire the token after this duration, e.g. 90d [default: never]");
     a->add_option(
          "--from", token_.from,
