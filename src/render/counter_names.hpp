@@ -11,7 +11,7 @@ namespace coterie::render {
 struct counter_info {
   std::string_view name;  ///< The name at the call site. Name new counters `component.event`.
   std::string_view help;
-  /// The component, if the name lacks it. Such a counter is exported as both `gossip_probes` and the released `probes`.
+  /// The component, if the name lacks it. The counter `probes` is exported as `gossip_probes`.
   std::string_view prefix{};
 };
 

@@ -145,7 +145,7 @@ json to_json(const wire::replaceable_info& r) {
   return {{"replaceable", r.is}, {"may_fail", r.may_fail}, {"why", or_null(r.why)}};
 }
 
-// Each counter under all names that it ever had: as it is counted, too, which was the first one.
+// A counter also appears under the name with which it is counted.
 json to_json(const wire::status_info& s) {
   std::map<std::string, std::uint64_t> counters(s.counters.begin(), s.counters.end());
   for (const auto& [name, n] : s.counters)
@@ -255,7 +255,7 @@ json to_json(const wire::queue_info& q) {
           {"oldest_ms", q.oldest.count()},
           {"done_per_s", q.rate},
           {"totals", {{"added", t.added}, {"done", t.done}, {"failed", t.failed}, {"expired", t.expired}}},
-          // Programs for 0.3.0 compare `totals` as a whole.
+          // Programs may compare `totals` as a whole.
           {"cancelled", t.cancelled},
           {"timed_out", t.timed_out},
           {"finished", q.finished},

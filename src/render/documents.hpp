@@ -66,8 +66,8 @@ std::string human(wall_time);
 /// A schedule for people.
 std::string words_of(const machine::job_config&);
 
-/// What users call a counter, in letters, digits and underscores: `part_what`, and behind it the name that it had in
-/// the first releases, if that was another one.
+/// Returns a counter's keys in the status, in letters, digits and underscores. The first one begins with the component,
+/// and is also the name of the metric.
 std::vector<std::string> names_of_counter(std::string_view counted);
 
 }  // namespace coterie::render

@@ -48,15 +48,11 @@ class families {
                                                         : std::numeric_limits<double>::infinity();
     }
   }
-  /// Adds `n` to a counter and its alias. The first call for a counter sets its help text.
+  /// Adds `n` to a counter. The first call for a counter sets its help text.
   void counter(std::string_view counted, std::string_view description, std::uint64_t n) {
-    const auto names = names_of_counter(counted);
-    for (const auto& name : names) {
-      auto& [help, sum] = counters_["coterie_" + name + "_total"];
-      if (help.empty())
-        help = name == names.front() ? std::string(description) : "Alias of coterie_" + names.front() + "_total";
-      sum += n;
-    }
+    auto& [help, sum] = counters_["coterie_" + names_of_counter(counted).front() + "_total"];
+    if (help.empty()) help = description;
+    sum += n;
   }
   std::string text() {
     for (const auto& [name, c] : counters_)

@@ -18,8 +18,7 @@ from ports import free_ports
 MONITORING = pathlib.Path(__file__).resolve().parents[2] / "docs/monitoring"
 PORTS = dict(zip("abc", free_ports(3)))
 # promtool mistakes the word "us" for a unit, but these names are released.
-ABBREVIATED = ["coterie_ballots_that_do_not_name_us_total", "coterie_genesis_ballots_that_do_not_name_us_total",
-               "coterie_genesis_records_that_do_not_list_us_total", "coterie_records_that_do_not_list_us_total"]
+ABBREVIATED = ["coterie_genesis_ballots_that_do_not_name_us_total", "coterie_genesis_records_that_do_not_list_us_total"]
 
 
 def ask(node, path, method="GET", headers=None):

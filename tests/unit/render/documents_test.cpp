@@ -72,7 +72,6 @@ TEST_CASE("metrics have Prometheus' names and units, and texts stay texts") {
       text, ContainsSubstring("# TYPE coterie_raft_elections_won_total counter\ncoterie_raft_elections_won_total 2\n"));
   CHECK_THAT(text, ContainsSubstring("coterie_datagram_undecodable_total 3\n"));
   CHECK_THAT(text, ContainsSubstring("coterie_genesis_promises_not_used_total 4\n"));
-  CHECK_THAT(text, ContainsSubstring("coterie_promises_not_used_total 4\n"));
   CHECK_THAT(text, ContainsSubstring("coterie_longest_turn_seconds 1.5\n"));
   CHECK_THAT(text, ContainsSubstring("coterie_node_state{state=\"passive\"} 1\n"));
   CHECK_THAT(text, ContainsSubstring("coterie_members{state=\"alive\"} 2\n"));
@@ -87,7 +86,7 @@ TEST_CASE("an alert sees the first event: what is counted is there before, as 0"
   CHECK_THAT(text, ContainsSubstring("\ncoterie_job_runs_failed_total 0\n"));
   CHECK_THAT(text, ContainsSubstring("\ncoterie_control_closed_total 0\n"));
   CHECK_THAT(text, ContainsSubstring("\ncoterie_gossip_probes_total 0\n"));
-  CHECK_THAT(text, ContainsSubstring("\ncoterie_probes_total 0\n"));
+  CHECK_THAT(text, !ContainsSubstring("coterie_probes_total"));
   CHECK_THAT(text, ContainsSubstring("\ncoterie_members{state=\"failed\"} 0\n"));
   CHECK_THAT(text, ContainsSubstring("\ncoterie_longest_turn_seconds 0\n"));
 }
@@ -103,7 +102,6 @@ TEST_CASE("every metric has a help text that no other metric shares") {
   services.tokens.push_back({"shop", wall_time(std::chrono::seconds(1)), wall_time(std::chrono::seconds(2))});
   const auto text = render::metrics(s, all, services, std::vector<wire::job_success>(1));
   CHECK_THAT(text, ContainsSubstring("# HELP coterie_raft_elections_won_total Raft elections that this node won\n"));
-  CHECK_THAT(text, ContainsSubstring("# HELP coterie_probes_total Alias of coterie_gossip_probes_total\n"));
 
   constexpr std::string_view marker = "# HELP ";
   std::set<std::string> help_texts;
