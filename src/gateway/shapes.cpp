@@ -162,9 +162,7 @@ constexpr auto all_shapes = std::to_array<shape>({
      "cancelled:integer timed_out:integer finished:integer controls:queue_controls workers?:[queue_worker] "
      "failure_streak?:integer"},
     {"queue_list", "All queues.", "items:[queue] next:string?"},
-    {"queue_entry",
-     "An entry of a queue. If `binary` is true, `message` consists of hexadecimal digits. A delivery has "
-     "`postponements` only from feature level 6 on.",
+    {"queue_entry", "An entry of a queue. If `binary` is true, `message` consists of hexadecimal digits.",
      "id:integer queue:string created:time type:string message:string key:string? group:string? priority:integer "
      "attempt:integer fence:fence? error:string? binary?:boolean traceparent?:string tracestate?:string "
      "handler_timeout_ms?:integer attempts?:integer postponements?:integer"},
@@ -323,8 +321,8 @@ constexpr auto all_shapes = std::to_array<shape>({
     {"result",
      "The outcome of a work item. For a queue entry, `retry` schedules another attempt after the backoff (`pause_ms` "
      "overrides it), `reject` dead-letters the entry, and `requeue` returns it without counting an attempt. `again`, "
-     "`failed` and `back` are aliases of these three, in that order. `lost` reports interrupted work. From feature "
-     "level 6 on, `postpone` is a retry that counts no attempt, and `failure` is stored in the entry's history. A job "
+     "`failed` and `back` are aliases of these three, in that order. `lost` reports interrupted work. "
+     "`postpone` is a retry that counts no attempt, and `failure` is stored in the entry's history. A job "
      "run keeps `failure` as its output. "
      "`message` is the reply, the queue entry's result or the error. `upto` is the last journal entry that was "
      "processed.",
@@ -412,8 +410,8 @@ constexpr auto all_shapes = std::to_array<shape>({
     {"member",
      "A member, as this node sees it. `lag` is the number of committed log entries that it lacks, and `broken_links` "
      "lists the faulty links from it to live members. `conditions` has the codes of its health conditions, except for "
-     "notices. The changes of a watch and older nodes omit these three. `stopped` is true if its `state` is "
-     "`unreachable` because it was stopped gracefully. Older nodes omit it.",
+     "notices. The changes of a watch omit these three. `stopped` is true if its `state` is "
+     "`unreachable` because it was stopped gracefully.",
      "name:string id:string address:string state:string role:string since:time? rtt_ms:number? tags:object "
      "version:string leader:boolean self:boolean passive:boolean log:integer parent:string? depth:integer "
      "lag?:integer? broken_links?:[broken_link] conditions?:[string] stopped?:boolean"},
@@ -477,8 +475,7 @@ constexpr auto all_options = std::to_array<option>({
     {"group", "string", "The entry's group. Entries of the same group are processed one at a time."},
     {"handler_timeout_ms", "integer", "The entry's handler timeout, instead of the queue's."},
     {"hung", "integer",
-     "The number of the runner's slots that are occupied by handlers whose runs are no longer active. It needs feature "
-     "level 8."},
+     "The number of the runner's slots that are occupied by handlers whose runs are no longer active."},
     {"id", "integer", "The ID of the queue entry. Required, unless `state` selects the entries."},
     {"instance", "string",
      "The instance that sends, handles or owns the cursor, as APPLICATION/INSTANCE. For a handler, the default is "
@@ -523,8 +520,7 @@ constexpr auto all_options = std::to_array<option>({
      "ASCII case."},
     {"shared", "boolean", "Acquire the lock in shared mode."},
     {"slots", "integer",
-     "The number of runs that this runner can execute at once. Further runs go to other runners if possible. "
-     "It needs feature level 8."},
+     "The number of runs that this runner can execute at once. Further runs go to other runners if possible."},
     {"stale", "boolean", "Read this node's local state without contacting a quorum. The data may be out of date."},
     {"state", "string",
      "Select entries in these comma-separated states: `ready`, `blocked`, `delayed`, `active`, `dead`, `completed`, "

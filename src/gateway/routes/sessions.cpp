@@ -17,7 +17,7 @@ namespace coterie::gateway {
 
 namespace {
 
-/// Marks the ticket of a notice. No fencing token has this bit, so an older node finds no such run.
+/// Marks the ticket of a notice. No fencing token has this bit.
 constexpr std::uint64_t notice_bit = std::uint64_t(1) << 63;
 
 std::string ticket_of(wire::delivery_id id) { return fmt::format("{}.{}", id.entry, id.fence); }
@@ -202,8 +202,6 @@ void unregister_runner(exchange& x) { write_and_reply(x, wire::client_runner{x.n
 
 // The handler may have returned in the meantime, which is no error for the client.
 void end_overdue_work(exchange& x, const wire::overdue_notice& notice) {
-  // Nodes of version 0.6.0 also send notices for queue entries, but a live worker keeps its entry.
-  if (notice.id.entry != 0) return x.reply();
   x.ask_any(wire::write_for(notice), [&x](const wire::response& answer, bool) {
     const auto* f = get_if<failure>(&answer);
     f == nullptr || f->code == errc::not_found || f->code == errc::not_owner ? x.reply() : x.fail(*f);

@@ -20,7 +20,7 @@ std::pair<std::string_view, std::uint64_t> parts_of_ticket(std::string_view tick
   return {ticket.substr(0, dot), *n};
 }
 
-/// `again`, `failed` and `back` are the names that 0.3.0 released.
+/// `again`, `failed` and `back` are the names that the clients of 1.3.0 send.
 work_result::kind result_kind_named(std::string_view name) {
   if (name == "done") return work_result::kind::done;
   if (name == "retry" || name == "again") return work_result::kind::retry;
@@ -69,10 +69,8 @@ problem node_is_passive() {
 
 work_result result_in(const arguments& a) {
   a.need({"what"});
-  const auto outcome_name = lowered(a.text("what"));
-  work_result r{result_kind_named(outcome_name), a.bytes("message").value_or(""), a.span("pause_ms")};
+  work_result r{result_kind_named(lowered(a.text("what"))), a.bytes("message").value_or(""), a.span("pause_ms")};
   if (a.has("upto")) r.upto = a.number("upto");
-  r.is_back_with_hex = outcome_name == "back" && a.has("message_hex");
   if (const auto raised = a.object("failure", "failure")) {
     r.failure.push_back(failure_part_in(*raised));
     for (const auto& cause : raised->list("causes", "cause")) r.failure.push_back(failure_part_in(cause));

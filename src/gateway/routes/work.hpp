@@ -20,7 +20,6 @@ struct work_result {
   std::string message{};
   std::optional<milliseconds> pause{};
   std::optional<std::uint64_t> upto{};
-  bool is_back_with_hex = false;  ///< The outcome was spelled `back` and came with `message_hex`.
   std::vector<machine::failure_part> failure{};
 };
 

@@ -91,9 +91,8 @@ class job_runner final : public work {
   }
 
   wire::request on_result(std::uint64_t fence, const piece& p, const work_result& r) override {
-    // The TypeScript client 0.3.0 sends `back` for a handler that close() interrupted, with its error as message_hex.
-    const bool is_lost = r.what == result_kind::lost || (r.is_back_with_hex && has_enough());
-    const auto what = run_outcome_of(r.what, p.is_stopped || is_lost);
+    const bool is_lost = r.what == result_kind::lost;
+    const auto what = run_outcome_of(r.what, p.is_stopped);
     const auto took = std::max(x.all.node.now().wall - p.began, 0ms);
     return wire::finish_job{{p.of, fence, what, r.message, p.began, took, machine::stack_trace_of(r.failure), is_lost}};
   }

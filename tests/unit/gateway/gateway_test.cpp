@@ -336,7 +336,7 @@ TEST_CASE("api: an interrupted run is cut off, and only an unstarted one is hand
   CHECK(report(R"({"ticket":"w0-1.1","what":"lost"})") == std::tuple(1U, aborted, true));
   const player enough(s, result_for(0));
   CHECK(report(R"({"ticket":"w0-1.2","what":"back","message":"closing"})") == std::tuple(2U, unavailable, false));
-  CHECK(report(R"({"ticket":"w0-1.3","what":"back","message_hex":"41"})") == std::tuple(3U, aborted, true));
+  CHECK(report(R"({"ticket":"w0-1.3","what":"back","message_hex":"41"})") == std::tuple(3U, unavailable, false));
   CHECK(report(R"({"ticket":"w0-1.4","what":"requeue","message_hex":"41"})") == std::tuple(4U, unavailable, false));
   CHECK(report(R"({"ticket":"w0-1.5","what":"retry"})") == std::tuple(5U, failed, false));
   CHECK(report(R"({"ticket":"w0-1.6","what":"reject"})") == std::tuple(6U, failed, false));
