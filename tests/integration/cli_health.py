@@ -81,7 +81,7 @@ def verdicts(api: mock_api) -> None:
         return {"conditions": [{"code": "x", "severity": severity, "summary": "s", "remedy": remedy}]}
 
     for fields, verdict in ((condition("notice"), "Healthy: node a of cluster c is ready"),
-                            ({"warnings": ["of 0.5.0"]}, "Needs attention: node a of cluster c is ready, with 1 warning"),
+                            ({**condition("warning"), "warnings": ["s"]}, "Needs attention: node a of cluster c is ready, with 1 warning"),
                             (condition("critical"), "Critical: node a of cluster c is ready, with 1 critical condition"),
                             ({"state": "passive", "ready": False}, "Healthy: node a of cluster c is passive"),
                             ({"state": "joining", "ready": False}, "Not ready: node a of cluster c is joining"),

@@ -82,11 +82,7 @@ def released_program(folder, version):
     """Returns the program of that version, or reports a skipped check and returns None."""
     if COMMITS[version] in os.environ.get("COTERIE_RELEASED", ""):
         return released(folder / "released", "coterie", only=COMMITS[version])[COMMITS[version]]
-    return skip(f"managed nodes beside version {version}", "COTERIE_RELEASED does not name it")
-
-
-def version_0_5(folder):
-    return released_program(folder, "0.5.0")
+    return skip(f"the checks beside version {version}", "COTERIE_RELEASED does not name it")
 
 
 def install(program, folder):

@@ -8,7 +8,7 @@ import os
 import signal
 import subprocess
 
-from managed_apps import Application, cli, must, next_node, run_parts, single, told, version_0_5
+from managed_apps import Application, cli, must, next_node, run_parts, single, told
 from nodes import COTERIE, alive, check, eventually, never
 
 LONGER_THAN_A_FREEZE = 36
@@ -47,12 +47,5 @@ def external(folder):
     survives_a_pause("an external node", folder, node.pid)
 
 
-def released(folder):
-    if old := version_0_5(folder):
-        pid = Application(single(folder / "data"), command=[old]).ready()["pid"]
-        Application(single(folder / "data")).ready()
-        survives_a_pause("a node of version 0.5.0", folder / "data", pid)
-
-
 if __name__ == "__main__":
-    run_parts(frozen, paused_container, external, released)
+    run_parts(frozen, paused_container, external)

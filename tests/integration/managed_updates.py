@@ -11,8 +11,8 @@ import signal
 import socket
 import subprocess
 
-from managed_apps import Application, Machines, cli, install, must, next_node, node_pid, released_program, run_parts, single, told, version_0_5
-from nodes import CLI_TIMEOUT, COTERIE, TIMING, alive, check, eventually, never, same
+from managed_apps import Application, Machines, cli, install, must, next_node, node_pid, released_program, run_parts, single, told
+from nodes import CLI_TIMEOUT, COTERIE, TIMEOUT, TIMING, alive, check, eventually, never, same
 from ports import free_ports
 
 
@@ -189,67 +189,96 @@ def missing_voters(folder):
     check("but not through a long one", eventually(lambda: release_of(folder / "a") == "2"))
 
 
-def crash_of_0_5(folder):
-    if program := version_0_5(folder):
-        data = folder / "data"
-        for command in (program, program, COTERIE):
-            pid = Application(single(data), command=[command]).ready()["pid"]
-        os.kill(pid, signal.SIGKILL)
-        next_node(data, pid)
-        same("a crash does not update a node that processes of 0.5.0 want", told(data, "status")["version"], "0.5.0")
+def versions_in(data: pathlib.Path) -> set[str]:
+    return {m["version"] for m in told(data, "members")}
 
 
-def from_0_5(folder):
-    if not (program := version_0_5(folder)):
+def run_cli(program: str, data: pathlib.Path, *words: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run([program, "--node", data, "--timeout", CLI_TIMEOUT, *words], capture_output=True, text=True, timeout=TIMEOUT)
+
+
+def from_1_3(folder: pathlib.Path) -> None:
+    if not (program := released_program(folder, "1.3.0")):
         return
     machines = Machines(folder)
-    old = [machines.start(command=[program]) for _ in range(2)]
+    old = machines.start(command=[program])
+    must(folder / "a", "kv", "put", "k", "v")
     pids = {name: node_pid(folder / name) for name in "abc"}
     new = machines.start()
-    for process in old[0].values():
+    same("new processes share the nodes of 1.3.0", {name: process.ready()["pid"] for name, process in new.items()}, pids)
+    check("which wait for their processes", warns(folder / "a", "a, b, c are outdated, and wait for the processes"))
+    for process in old.values():
         process.close()
-    check("processes of 0.5.0 want their node", eventually(lambda: new["a"].logged("waits for the processes"))
-          and never(lambda: not all(map(alive, pids.values())), 4))
-    for process in old[1].values():
-        process.close()
-    check("nodes of 0.5.0 are updated once those have gone", all(next_node(folder / name, pid) for name, pid in pids.items())
-          and eventually(lambda: "0.5.0" not in {m["version"] for m in told(folder / "a", "members")}))
+    check("and are updated once those have gone", all(next_node(folder / name, pid) for name, pid in pids.items())
+          and eventually(lambda: "1.3.0" not in versions_in(folder / "a")))
+    same("the update from 1.3.0 keeps the data", eventually(lambda: cli(folder / "a", "kv", "get", "k")), "v")
+    eventually(lambda: (s := told(folder / "a", "status"))["level"] == s["level_supported"])
     pid = node_pid(folder / "a")
     back = machines.application("a", command=[program])
-    same("a process of 0.5.0 shares a new node", back.outcome().get("pid"), pid)
-    machines.application("a", log="debug").ready()
-    new["a"].close()
-    check("and keeps it from being updated", warns(folder / "a", "waits for the processes") and never(lambda: not alive(pid), 4))
+    same("a process of 1.3.0 shares a new node", back.outcome().get("pid"), pid)
+    check("and leaves it alone", eventually(lambda: back.logged("does not support the cluster")) and node_pid(folder / "a") == pid, back.lines)
 
 
-def from_0_6(folder):
-    """That version has the same locks and claims, so its processes take part in every decision."""
-    if not (program := released_program(folder, "0.6.0")):
+def cluster_of_1_2(folder: pathlib.Path) -> None:
+    if not ((oldest := released_program(folder, "1.2.0")) and (previous := released_program(folder, "1.3.0"))):
+        return
+    machines = Machines(folder)
+    old = machines.start(command=[oldest])
+
+    def is_refused(what: str, cause: str) -> None:
+        pid = node_pid(folder / "a")
+        message = machines.application("a").outcome().get("message", "")
+        check(f"a deploy is refused beside {what}", cause in message and "first deploy 1.3.0" in message, message)
+        check("and the old node keeps serving", eventually(lambda: run_cli(oldest, folder / "a", "kv", "put", "k", "v").returncode == 0)
+              and node_pid(folder / "a") == pid)
+
+    def deploy_1_3(name: str) -> None:
+        pid = node_pid(folder / name)
+        machines.application(name, command=[previous]).ready()
+        old[name].close()
+        next_node(folder / name, pid)
+
+    eventually(lambda: all(told(folder / name, "status")["level"] == 8 for name in "abc"))
+    run_cli(oldest, folder / "c", "cluster", "level", "hold").check_returncode()
+    is_refused("a node of 1.2.0", "a runs version 1.2.0")
+    deploy_1_3("a")
+    is_refused("members of 1.2.0", "keeps the cluster at level 8")
+    deploy_1_3("b")
+    deploy_1_3("c")
+    eventually(lambda: told(folder / "a", "status")["level_waits_for"] == ["c"])
+    is_refused("a hold", "a hold on c keeps the cluster at level 8")
+    must(folder / "c", "cluster", "level", "release")
+    eventually(lambda: told(folder / "a", "status")["level"] == 9)
+    same("the deploy is admitted at level 9", machines.application("a").outcome()["type"], "ready")
+
+
+def only_member_of_1_2(folder: pathlib.Path) -> None:
+    if not (program := released_program(folder, "1.2.0")):
         return
     data = folder / "data"
     old = Application(single(data, name="a"), command=[program])
     pid = old.ready()["pid"]
-    new = Application(single(data, name="a"))
-    same("a new process shares a node of 0.6.0", new.outcome().get("pid"), pid)
-    check("which waits for its processes", warns(data, "waits for the processes"))
+    run_cli(program, data, "kv", "put", "k", "v").check_returncode()
+    for line in ("kv put k other", "instance prune shop --unused-for 1d", "lock exec l -- true", "journal follow j"):
+        done = run_cli(COTERIE, data, *line.split())
+        check(f"{line} refuses a node of 1.2.0", done.returncode != 0 and "a runs version 1.2.0" in done.stderr, done)
+    same("status still works for the upgrade's scripts", told(data, "status").get("version"), "1.2.0")
+    same("a cluster's only member admits a deploy", Application(single(data, name="a")).outcome().get("pid"), pid)
     old.close()
-    pid = next_node(data, pid)
-    check("and is updated once those have gone", told(data, "status")["version"] != "0.6.0", new.lines)
-    back = Application(single(data, name="a"), command=[program])
-    same("a process of 0.6.0 shares a new node", back.outcome().get("pid"), pid)
-    check("and leaves it alone", eventually(lambda: back.logged("does not support the cluster")) and node_pid(data) == pid, back.lines)
+    check("and updates itself from 1.2.0", next_node(data, pid) and "1.2.0" not in versions_in(data))
+    same("with its data", cli(data, "kv", "get", "k"), "v")
 
 
-def reinstalled_0_5(folder):
-    if old := version_0_5(folder):
-        pid = Application(single(folder / "data", development=False), command=[install(COTERIE, folder)]).ready()["pid"]
-        install(old, folder)
-        os.kill(pid, signal.SIGKILL)
-        check("a crashed node returns even if the installed program is now too old", next_node(folder / "data", pid))
+def reinstalled(folder: pathlib.Path) -> None:
+    pid = Application(single(folder / "data"), command=[install(COTERIE, folder)]).ready()["pid"]
+    install("/bin/false", folder)
+    os.kill(pid, signal.SIGKILL)
+    check("a crashed node returns even if the installed program cannot start it", next_node(folder / "data", pid))
 
 
 if __name__ == "__main__":
     if TIMING:  # After a crash, the processes that want the current node have a head start of only a second.
-        run_parts(overlapping, crash_of_0_5)
+        run_parts(overlapping)
     else:
-        run_parts(broken_releases, changing_keys, edited_file, late_failures, rolling, missing_voters, from_0_5, from_0_6, reinstalled_0_5)
+        run_parts(broken_releases, changing_keys, edited_file, late_failures, rolling, missing_voters, from_1_3, cluster_of_1_2, only_member_of_1_2,
+                  reinstalled)

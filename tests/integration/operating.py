@@ -278,16 +278,15 @@ def archive(c, folder):
 
 
 def unrecorded(c: cluster, folder: pathlib.Path) -> None:
-    """An embedded node of an earlier version leaves no record, or that of another version."""
+    """A node's record of its settings can be missing."""
     record = folder / "a/run/settings.json"
     c.start("a")
     check("a node records its settings", eventually(lambda: "is running" in c.run("a", "config")[1] and "say" not in record.read_text()))
-    record.write_text(json.dumps(json.loads(record.read_text()) | {"version": "0.0.1"}))
+    record.unlink()
     found = {f["check"]: f for f in json.loads(c.run("a", "doctor", "--json")[1])}
     check("doctor judges no settings that it does not know", "has not recorded" in found["network"]["value"]
           and not {"encryption", "port", "advertised address"} & set(found), found)
     c.kill("a")
-    record.unlink()
     status, out, errors = c.run("a", "doctor")
     check("nor those of a stopped node", status == 1 and not out and "has not recorded" in errors, out + errors)
     c.must("a", "debug", str(folder / "unknown.tar.gz"))

@@ -13,9 +13,9 @@ from typing import Any
 
 from api import door
 from background import background
-from nodes import TIMEOUT, check, cluster, eventually, finish, same, skip, workspace
+from managed_apps import released_program
+from nodes import COTERIE, TIMEOUT, check, cluster, eventually, finish, same, workspace
 from ports import free_ports
-from released import COMMITS, released
 
 TRACE = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 
@@ -28,13 +28,9 @@ class Node:
         self.cluster, self.port = cluster(folder, "a"), free_ports(1)[0]
         self.api = door(folder / "a/api.sock")
 
-    def start(self, level: int) -> None:
-        def is_ready() -> bool:
-            status = self.cluster.json("a", "status")
-            return bool(status and status["ready"] and status["level"] >= level)
-
+    def start(self) -> None:
         self.cluster.start("a", "--bootstrap", "single", "--gate-delay", "0s", "--api", f"127.0.0.1:{self.port}")
-        check("the node is ready", eventually(is_ready))
+        check("the node is ready", self.cluster.all_ready("a"))
 
     def run(self, line: str, *more: str, data: bytes = b"", **environment: str) -> tuple[int, str, str]:
         done = subprocess.run(self.cluster.command("a", *line.split(), *more), input=data, capture_output=True,
@@ -92,7 +88,6 @@ def controls(n: Node) -> None:
 
 
 def dead_letters(n: Node) -> None:
-    """These commands have the same output at every feature level."""
     ids = n.add("hooks t -", b"1\n2\n", TRACEPARENT=TRACE)
     n.add("hooks t later --delay 1h")
     n.reject_all("hooks")
@@ -341,33 +336,29 @@ def permissions(n: Node) -> None:
     same("refused transactions have no effect", [n.out("kv get own.count"), n.entries("own.log", "message")], ["2", ["writer"]])
 
 
-def older_node(n: Node, program: str) -> None:
-    n.cluster.inside = ["sh", "-c", 'shift; exec "$0" "$@"', program]
-    n.start(level=4)
+def mixed_versions(n: Node, node_program: str, cli_program: str) -> None:
+    n.cluster.inside, n.cluster.program = ["sh", "-c", 'shift; exec "$0" "$@"', node_program], cli_program
+    n.start()
     dead_letters(n)
-    for line in ("queue pause hooks", "queue entry hooks 1", "queue set hooks --rate-limit 1", "queue add hooks t m --handler-timeout 1s",
-                 "queue retry hooks --all --type t", "queue remove hooks 1 --release-key", "queue work hooks --result -- true",
-                 "kv txn --put k v --enqueue hooks t m", "queue set hooks --on-failure other"):
-        n.fails(line, 1, "upgrade it")
+    transactions(n)
 
 
 def main() -> None:
     os.environ.pop("TRACEPARENT", None)
     os.environ.pop("TRACESTATE", None)
     with workspace() as folder:
-        old, new = (Node(pathlib.Path(folder) / name) for name in ("old", "new"))
+        new, old_node, old_cli = nodes = [Node(pathlib.Path(folder) / name) for name in ("new", "old_node", "old_cli")]
         try:
-            new.start(level=7)
+            new.start()
             for part in (controls, dead_letters, failure_notices, filters, bulk, concurrent_retries, mistakes, results, stopping,
                          transactions, limits_and_backoff, absolute_times, resends, permissions):
                 part(new)
-            if (commit := COMMITS["0.3.0"]) in os.environ.get("COTERIE_RELEASED", ""):
-                older_node(old, released(folder, "coterie", only=commit)[commit])
-            else:
-                skip("the CLI with an older node", "COTERIE_RELEASED does not name version 0.3")
+            if old := released_program(pathlib.Path(folder), "1.3.0"):
+                mixed_versions(old_node, old, COTERIE)
+                mixed_versions(old_cli, COTERIE, old)
         finally:
-            old.cluster.end()
-            new.cluster.end()
+            for n in nodes:
+                n.cluster.end()
     finish()
 
 

@@ -12,7 +12,7 @@
 //
 // The first two hold for any timing. The third assumes that nobody is paused: every process sees a node that has
 // started before it ends, and a head start ends only when nobody else has a step to take.
-// A process reads all facts at once here, and version 0.5.0 and external nodes are left to the integration tests.
+// A process reads all facts at once here, and external nodes are left to the integration tests.
 #include <algorithm>
 #include <string_view>
 #include <utility>
@@ -139,7 +139,7 @@ struct Model : NamedSteps, Config {
             false,
             p.may_restart,
             p.stops_node,
-            {timeout, timeout, NOW - c.head_starts_over * rules::launch_head_start, PAST, PAST}};
+            {timeout, timeout, NOW - c.head_starts_over * rules::launch_head_start, PAST}};
   }
 
   static void store(Process& p, rules::state next) {

@@ -32,17 +32,16 @@ struct common {
   ms timeout{5'000};
   std::vector<std::string> arguments;  ///< The whole command line, without the name of the program.
   api_options api;
+  /// Throws if the node is too old for this CLI.
   client connect() const {
+    auto n = connect_to_any_version();
+    refuse_old_node(n.ask(wire::get_status{}, patience()));
+    return n;
+  }
+  /// The caller either calls refuse_old_node() itself, or only inspects the node.
+  client connect_to_any_version() const {
     if (api.is_given()) throw needs_control_connection();
     return client(find_node(node, timeout));
-  }
-  /// To a node whose version supports the level: an older one ends the connection when it is asked what it does not
-  /// know.
-  client connect_since(feature_level needed, const char* what_it_lacks) const {
-    auto n = connect();
-    if (n.ask(wire::get_status{}, patience()).level.supported < needed)
-      raise(failure{errc::unavailable, what_it_lacks});
-    return n;
   }
   ms patience() const { return timeout; }
 };

@@ -2,7 +2,6 @@
 sources = files(
   'crontab_test.cpp',
   'line_writer_test.cpp',
-  'versions_test.cpp',
   'watchdog_test.cpp',
 )
 apart = files('keeper_rules_test.cpp', '../../../tools/coterie/keeper/rules.cpp')

@@ -233,10 +233,7 @@ int home(const common& c) {
   try {
     shared = c.connect().ask(wire::get_plugins{}, c.patience()).shared_home;
   } catch (const command_error& e) {
-    if (e.exit_status() == no_node)
-      shared.emplace();  // an earlier version has none
-    else
-      complain(fmt::format("cannot determine whether the node has a shared directory: {}", e.what()));
+    complain(fmt::format("cannot determine whether the node has a shared directory: {}", e.what()));
   }
   if (c.as_json) {
     json j{{"local", directory->string()}};

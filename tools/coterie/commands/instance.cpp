@@ -14,14 +14,8 @@ namespace coterie::command {
 
 namespace {
 
-client connect_for_instances(const common& c) {
-  return c.connect_since(
-      level_with::client_sessions,
-      "this node's version does not support client sessions: upgrade it, or choose another node with --node");
-}
-
 std::vector<wire::client_info> read_instances(const common& c, const std::string& application) {
-  auto node = connect_for_instances(c);
+  auto node = c.connect();
   std::vector<wire::client_info> all;
   for (wire::list_clients request{application};; request.after = all.back().session) {
     auto page = node.ask(request, c.patience());
@@ -80,7 +74,7 @@ int instance_watch(const common& c, const std::string& application) {
       while (!try_print()) pause_for(ms(250));
     }
   };
-  return through_restarts([&] { return connect_for_instances(c); }, {.after_hang_up = true}, watch);
+  return through_restarts(c, {.after_hang_up = true}, watch);
 }
 
 int instance_set_passive(const common& c, const std::string& path, bool passive) {
@@ -89,7 +83,7 @@ int instance_set_passive(const common& c, const std::string& path, bool passive)
     throw command_error(wrong_usage,
                         fmt::format("'{}' must have the form APPLICATION/INSTANCE: see coterie instances", path));
   const machine::instance_id id{path.substr(0, slash), path.substr(slash + 1)};
-  connect_for_instances(c).ask(wire::set_instance_state{{id, passive}}, c.patience());
+  c.connect().ask(wire::set_instance_state{{id, passive}}, c.patience());
   if (c.as_json)
     print({{"application", id.application}, {"instance", id.name}, {"passive", passive}});
   else
@@ -98,9 +92,7 @@ int instance_set_passive(const common& c, const std::string& path, bool passive)
 }
 
 int instance_prune(const common& c, const std::string& application, ms unused_for) {
-  auto node = c.connect_since(level_with::pruned_instances,
-                              "this node's version cannot prune instances: upgrade all nodes to 1.3.0 or later");
-  const auto count = node.ask(wire::prune_instances{{application, unused_for}}, c.patience()).count;
+  const auto count = c.connect().ask(wire::prune_instances{{application, unused_for}}, c.patience()).count;
   if (c.as_json)
     print({{"pruned", count}});
   else
@@ -109,7 +101,7 @@ int instance_prune(const common& c, const std::string& application, ms unused_fo
 }
 
 int instance_revoke(const common& c, std::uint64_t session) {
-  connect_for_instances(c).ask(wire::revoke_session{session_epoch(session)}, c.patience());
+  c.connect().ask(wire::revoke_session{session_epoch(session)}, c.patience());
   if (c.as_json)
     print({{"session", session}, {"revoked", true}});
   else

@@ -229,13 +229,6 @@ int job_add(const common& c, const job_add_options& o) {
     }
     if (!info.runnable) break;
   }
-  // Earlier versions pass over what they do not know.
-  if (const auto& made = info.job.config;
-      added.changed && info.job.version == added.version && (made.after != o.after || made.on_failure != o.on_failure))
-    throw command_error(
-        failed, fmt::format("the job {} was created, but --after and --on-failure were ignored because the node's "
-                            "version does not support them: upgrade the node, then add the job with --replace",
-                            added.id));
   zone_times zones;
   if (c.as_json) {
     auto j = described(info, zones);

@@ -24,24 +24,10 @@
 
 namespace coterie::command {
 
-namespace {
-
-/// An older node would not see whose cursor is meant.
-client connect_for(const common& c, const std::string& what_is_new) {
-  return what_is_new.empty() ? c.connect()
-                             : c.connect_since(level_with::journal_consumers,
-                                               "this node's version does not support this request: upgrade it");
-}
-
-}  // namespace
-
 int journal_append(const common& c, const std::string& name, const std::string& type, const std::string& message,
                    const std::string& key, const std::string& lock, std::uint64_t fence) {
   const auto guard = lock.empty() ? std::nullopt : std::optional(machine::lock_guard{lock, fence});
   auto node = c.connect();
-  // An older node would not see the guard.
-  if (guard && node.ask(wire::get_status{}, c.patience()).level.now < level_with::lock_guards)
-    raise(failure{errc::unavailable, "--lock needs feature level 3: see coterie cluster level"});
   if (message != "-") {
     const auto ids = node.ask(wire::append_journal{name, key, {{type, message}}, guard}, c.patience()).ids;
     if (c.as_json)
@@ -67,7 +53,7 @@ int journal_append(const common& c, const std::string& name, const std::string& 
 int journal_peek(const common& c, const std::string& name, std::uint32_t max, const stale_options& o,
                  const std::string& consumer) {
   const wire::peek_journal what{name, max, {o.max_age}, consumer};
-  auto l = connect_for(c, consumer).ask(what, c.patience());
+  auto l = c.connect().ask(what, c.patience());
   if (!o.wanted()) l.as_of.reset();
   if (c.as_json) {
     json r = json::array();
@@ -83,7 +69,7 @@ int journal_peek(const common& c, const std::string& name, std::uint32_t max, co
 
 int journal_count(const common& c, const std::string& name, const stale_options& o, const std::string& consumer) {
   const wire::count_journal what{name, {o.max_age}, consumer};
-  auto n = connect_for(c, consumer).ask(what, c.patience());
+  auto n = c.connect().ask(what, c.patience());
   if (!o.wanted()) n.as_of.reset();
   if (c.as_json) {
     json j{{"count", n.count}, {"retained", n.retained}, {"cursor", n.cursor}};
@@ -96,13 +82,13 @@ int journal_count(const common& c, const std::string& name, const stale_options&
 }
 
 int journal_reset(const common& c, const std::string& name, const std::string& consumer) {
-  connect_for(c, consumer).ask(wire::reset_journal{name, consumer}, c.patience());
+  c.connect().ask(wire::reset_journal{name, consumer}, c.patience());
   if (c.as_json) print(json{{"journal", name}, {"reset", true}});
   return ok;
 }
 
 int journal_consumers(const common& c, const std::string& name, const std::string& remove) {
-  auto node = connect_for(c, "consumers");
+  auto node = c.connect();
   if (!remove.empty()) {
     node.ask(wire::remove_consumer{name, remove}, c.patience());
     if (c.as_json) print(json{{"journal", name}, {"consumer", remove}, {"removed", true}});
@@ -122,7 +108,7 @@ int journal_consumers(const common& c, const std::string& name, const std::strin
 }
 
 int journal_allow(const common& c, const std::string& name, std::uint32_t characters) {
-  connect_for(c, "allow").ask(wire::limit_messages{name, characters}, c.patience());
+  c.connect().ask(wire::limit_messages{name, characters}, c.patience());
   if (c.as_json) print(json{{"journal", name}, {"characters", characters}});
   return ok;
 }
@@ -232,8 +218,7 @@ class reader {
 
 int journal_follow(const common& c, const std::string& name, std::uint64_t after) {
   reader r(c, name, after);
-  return through_restarts([&] { return connect_for(c, "follow"); }, {.after_hang_up = true},
-                          [&](client& n) { return r.run(n); });
+  return through_restarts(c, {.after_hang_up = true}, [&](client& n) { return r.run(n); });
 }
 
 // ---- process -------------------------------------------------------------------------------------------------------
@@ -445,10 +430,9 @@ void catch_up_if_possible(const common& c, client& node) {
 int journal_process(const common& c, const journal_process_options& o) {
   ::signal(SIGPIPE, SIG_IGN);
   const signal_queue signals({SIGINT, SIGTERM, hangup_signal(), SIGCHLD});
-  const auto connect = [&] { return connect_for(c, o.consumer); };
   const auto process = [&](client& node) { return processing(c, o, signals, node).run(); };
-  if (o.follow) return through_restarts(connect, {"the last batch may be delivered again", &signals, true}, process);
-  auto node = connect();
+  if (o.follow) return through_restarts(c, {"the last batch may be delivered again", &signals, true}, process);
+  auto node = c.connect();
   catch_up_if_possible(c, node);
   return process(node);
 }

@@ -49,15 +49,7 @@ wire::kv_set change(const common& c, const std::string& key, std::optional<std::
 }
 
 wire::kv_stepped take_step(const common& c, const machine::step_kv& step) {
-  const bool has_newer_options = std::ranges::any_of(
-      step.entries, [](const auto& e) { return e.item.not_before != wall_time() || e.item.attempts != 0; });
-  auto node = has_newer_options ? connect_for_entry_options(c)
-              : step.traits().level < level_with::cross_service_transactions
-                  ? c.connect()
-                  : c.connect_since(level_with::cross_service_transactions,
-                                    "this node's version does not support queues and journals in transactions: upgrade "
-                                    "it to 0.4.0 or later");
-  const auto s = node.ask(wire::step_kv{step}, c.patience());
+  const auto s = c.connect().ask(wire::step_kv{step}, c.patience());
   if (s.done) return s;
   const auto& condition = step.conditions.at(static_cast<std::size_t>(s.gives));
   has_other_revision(condition.key, s.revision, condition.revision);
@@ -103,7 +95,6 @@ int kv_get(const common& c, const std::string& key, const stale_options& o) {
 int kv_put(const common& c, const std::string& key, const std::string& value, const kv_change& o) {
   const auto lasts = ttl_of(o);
   auto text = value == "-" ? read_standard_input("value", machine::most_value_bytes) : value;
-  // Nodes of earlier versions know no steps.
   const auto revision =
       lasts == ms(0)
           ? change(c, key, std::move(text), o).revision
@@ -260,7 +251,7 @@ int kv_watch(const common& c, const std::string& key, bool exact, std::optional<
       }
     }
   };
-  return through_restarts([&] { return c.connect(); }, {}, watch_across_gaps);
+  return through_restarts(c, {}, watch_across_gaps);
 }
 
 }  // namespace coterie::command

@@ -163,6 +163,7 @@ class exec {
   }
 
   void compare_clocks(const wire::response& answer) {
+    if (const auto* status = get_if<wire::status_info>(&answer)) refuse_old_node(*status);
     const auto ahead = clocks_ahead(clocks_asked_, answer);
     if (!ahead) return ask_clocks();
     clocks_call_.reset();
@@ -337,7 +338,7 @@ int lock_exec(const common& c, const lock_exec_options& o) {
     return run_behind_front([&](const caller_info& front, signal_queue& signals) {
       try {
         signals.ignore_reloads(is_under_nohup());
-        auto node = c.connect();
+        auto node = c.connect_to_any_version();
         return exec(c, o, signals, node, front).run();
       } catch (const command_error& e) {
         own(e);
@@ -364,11 +365,7 @@ int lead(const common& c, const std::string& name, const std::string& label, con
   ::signal(SIGTSTP, SIG_IGN);  // the command would go on, and nobody would end it with its lease
   signal_queue signals{SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGCHLD, SIGTTOU};
   signals.ignore_reloads(true);  // A waiting candidate has nothing to reload.
-  const auto connect = [&] {
-    return c.connect_since(level_with::shared_locks,
-                           "this node's version does not support leader election: upgrade it");
-  };
-  return through_restarts(connect, {{}, &signals, true}, [&](client& node) { return lead_at(c, o, signals, node); });
+  return through_restarts(c, {{}, &signals, true}, [&](client& node) { return lead_at(c, o, signals, node); });
 }
 
 int show_leader(const common& c, const std::string& name) {

@@ -21,15 +21,7 @@ struct plugin_finding {
   std::string about, what;  ///< a plugin, a node or a file
 };
 
-wire::plugins_info plugins_of(const common& c) {
-  auto node = c.connect();
-  try {
-    return node.ask(wire::get_plugins{}, c.patience());
-  } catch (const command_error& e) {
-    if (e.exit_status() != no_node) throw;
-    throw command_error(failed, "the node did not report its plugins: it runs an earlier version, or it has stopped");
-  }
-}
+wire::plugins_info plugins_of(const common& c) { return c.connect().ask(wire::get_plugins{}, c.patience()); }
 
 std::string joined(const std::vector<std::string>& all) { return fmt::format("{}", fmt::join(all, ", ")); }
 

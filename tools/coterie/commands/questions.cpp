@@ -24,12 +24,6 @@ namespace coterie::command {
 
 namespace {
 
-client node_that_knows_questions(const common& c) {
-  return c.connect_since(
-      level_with::questions,
-      "this node's version does not support request/reply: upgrade it, or choose another node with --node");
-}
-
 std::vector<wire::node_answer> answers_to(client node, const wire::ask_nodes& q, ms patience) {
   const auto call = node.send(q, patience);
   const auto until = in(patience + ms(1'000));  // the node keeps the time, unless it does not answer at all
@@ -170,7 +164,7 @@ class answering {
 }  // namespace
 
 int ask_question(const common& c, const std::string& node, const std::string& channel, const std::string& body) {
-  const auto all = answers_to(node_that_knows_questions(c), {node, channel, body}, c.patience());
+  const auto all = answers_to(c.connect(), {node, channel, body}, c.patience());
   const bool whole = std::ranges::all_of(all, [](const auto& a) { return a.what == wire::answer_kind::answered; });
   if (c.as_json) {
     json r = json::array();
@@ -190,8 +184,7 @@ int ask_question(const common& c, const std::string& node, const std::string& ch
 int answer_questions(const common& c, const std::string& channel, const std::vector<std::string>& command) {
   ::signal(SIGPIPE, SIG_IGN);
   const signal_queue signals({SIGINT, SIGTERM, hangup_signal(), SIGCHLD});
-  return through_restarts([&] { return node_that_knows_questions(c); },
-                          {"requests that were sent in the meantime got no reply", &signals},
+  return through_restarts(c, {"requests that were sent in the meantime got no reply", &signals},
                           [&](client& node) { return answering(channel, command, signals, node).run(); });
 }
 

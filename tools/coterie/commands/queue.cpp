@@ -26,11 +26,6 @@ std::optional<wire::queue_info> find_queue(const common& c, client& node, const 
   return all.empty() ? std::nullopt : std::optional(std::move(all.front()));
 }
 
-client connect_for_failure_notices(const common& c) {
-  return c.connect_since(level_with::failure_notices,
-                         "this node's version does not support --on-failure: upgrade it to 1.0.0 or later");
-}
-
 std::string text_of_options(const machine::queue_options& o) {
   return fmt::format(
       "attempts  {}, with backoff from {} to {}\n"
@@ -119,22 +114,6 @@ int add_and_wait(const common& c, client& node, const wire::add_entries& add, st
 
 }  // namespace
 
-client connect_for_queues(const common& c) {
-  return c.connect_since(level_with::queues, "this node's version does not support queues: upgrade it");
-}
-
-client connect_for_queue_control(const common& c) {
-  return c.connect_since(
-      level_with::queue_control,
-      "this node's version does not support this queue command or one of its options: upgrade it to 0.4.0 or later");
-}
-
-client connect_for_entry_options(const common& c) {
-  return c.connect_since(
-      level_with::absolute_entry_times,
-      "this node's version does not support --not-before or --attempts: upgrade it to 0.5.0 or later, or use --delay");
-}
-
 wire::queue_info existing_queue(const common& c, client& node, const std::string& name) {
   auto q = find_queue(c, node, name);
   if (!q) no_such_queue(name);
@@ -165,13 +144,10 @@ int queue_add(const common& c, const std::string& name, const queue_add_options&
     throw command_error(wrong_usage,
                         "--idempotency-key identifies a single entry, so it cannot be combined with the "
                         "argument '-', which reads one entry per line from standard input");
-  const bool needs_control = o.wait || item.binary || item.handler_timeout != ms(0) || !item.traceparent.empty();
   if (item.binary && item.message == "-")
     item.message = read_standard_input("message", machine::max_queue_message_bytes);
   inherit_traceparent(item);
-  auto node = item.not_before != wall_time() || item.attempts != 0 ? connect_for_entry_options(c)
-              : needs_control                                      ? connect_for_queue_control(c)
-                                                                   : connect_for_queues(c);
+  auto node = c.connect();
   if (o.wait) return add_and_wait(c, node, {name, {item}}, o.max_wait);
   if (!by_lines) {
     const auto added = node.ask(wire::add_entries{name, {item}}, c.patience());
@@ -196,7 +172,7 @@ int queue_add(const common& c, const std::string& name, const queue_add_options&
 }
 
 int queue_list(const common& c) {
-  const auto all = connect_for_queues(c).ask(wire::list_queues{}, c.patience()).queues;
+  const auto all = c.connect().ask(wire::list_queues{}, c.patience()).queues;
   if (c.as_json) {
     auto r = json::array();
     for (const auto& q : all) r.push_back(to_json(q));
@@ -218,7 +194,7 @@ int queue_list(const common& c) {
 }
 
 int queue_show(const common& c, const std::string& name, std::uint64_t max) {
-  auto node = connect_for_queues(c);
+  auto node = c.connect();
   const auto q = existing_queue(c, node, name);
   if (c.as_json) {
     show_queue_as_json(c, node, q, max);
@@ -240,7 +216,7 @@ int queue_show(const common& c, const std::string& name, std::uint64_t max) {
 }
 
 int queue_drop(const common& c, const std::string& name) {
-  if (!connect_for_queues(c).ask(wire::drop_queue{name}, c.patience()).is) no_such_queue(name);
+  if (!c.connect().ask(wire::drop_queue{name}, c.patience()).is) no_such_queue(name);
   if (c.as_json)
     print(json{{"queue", name}, {"dropped", true}});
   else
@@ -251,9 +227,7 @@ int queue_drop(const common& c, const std::string& name) {
 int queue_set(const common& c, const std::string& name, const queue_changes& changes, machine::queue_control control) {
   const bool has_controls = control.max_concurrency || control.rate_limit || control.rate_period ||
                             control.handler_timeout || control.result_ttl || control.on_failure;
-  auto node = control.on_failure ? connect_for_failure_notices(c)
-              : has_controls     ? connect_for_queue_control(c)
-                                 : connect_for_queues(c);
+  auto node = c.connect();
   control.queue = name;
   if (has_controls) node.ask(wire::control_queue{std::move(control)}, c.patience());
   wire::queue_info q;
@@ -273,7 +247,7 @@ int queue_set(const common& c, const std::string& name, const queue_changes& cha
 }
 
 int queue_set_paused(const common& c, const std::string& name, bool paused) {
-  auto node = connect_for_queue_control(c);
+  auto node = c.connect();
   existing_queue(c, node, name);  // A misspelled name must not create a queue and report success.
   node.ask(wire::control_queue{{name, paused}}, c.patience());
   if (c.as_json)
@@ -285,7 +259,7 @@ int queue_set_paused(const common& c, const std::string& name, bool paused) {
 
 int queue_progress(const common& c, const std::string& text) {
   const auto d = inherited_delivery("queue progress");
-  connect_for_queue_control(c).ask(wire::set_progress{d.queue, {d.id, d.fence, text}}, c.patience());
+  c.connect().ask(wire::set_progress{d.queue, {d.id, d.fence, text}}, c.patience());
   if (c.as_json) print(json{{"queue", d.queue}, {"id", d.id}, {"progress", text}});
   return ok;
 }

@@ -40,10 +40,6 @@ struct queue_work_options {
 };
 int queue_work(const common&, const queue_work_options&);
 
-client connect_for_queues(const common&);
-/// Connects to a node whose version knows the queue requests and fields of feature level 5.
-client connect_for_queue_control(const common&);
-client connect_for_entry_options(const common&);
 /// Throws command_error if the queue does not exist.
 wire::queue_info existing_queue(const common&, client&, const std::string& name);
 /// Calls `take` for the first `max` dead letters, in the order of their IDs.

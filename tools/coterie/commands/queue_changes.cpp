@@ -17,9 +17,9 @@ namespace {
 class entry_changer {
  public:
   /// `verb` is the action's past participle, e.g. "retried".
-  entry_changer(const common& c, client node, const std::string& name, machine::entry_action action,
+  entry_changer(const common& c, const std::string& name, machine::entry_action action,
                 const entry_selection& selection, const char* verb)
-      : common_(c), node_(std::move(node)), name_(name), action_(action), selection_(selection), verb_(verb) {
+      : common_(c), node_(c.connect()), name_(name), action_(action), selection_(selection), verb_(verb) {
     existing_queue(c, node_, name);
   }
 
@@ -34,29 +34,24 @@ class entry_changer {
     return ok;
   }
 
-  int order(machine::entry_order what) {
-    const bool retries = what == machine::entry_order::retry;
-    const bool has_pages = node_.ask(wire::get_status{}, common_.patience()).level.now >= level_with::queue_control;
+  int order() {
+    const bool retries = action_ == machine::entry_action::retry;
     prints_ids_ = common_.as_json;
     run([&] {
       for (const auto id : selection_.ids) {
         if (selection_.release_keys)
           remove_with_key(id);
-        else if (retries && has_pages)
+        else if (retries)
           change_one(id);
         else
-          order_one(id, what);
+          remove_one(id);
       }
-      if (!selection_.ids.empty()) return;
-      if (!has_pages && !selection_.is_filtered && !selection_.release_keys)
-        each_dead_letter(common_, node_, name_, ~0ull, [&](const auto& e) { order_one(e.id, what); });
-      else
-        change(selection_.filter);
+      if (selection_.ids.empty()) change(selection_.filter);
     });
     if (selection_.ids.empty()) std::ranges::sort(done_);  // a removal begins with the newest entry
     common_.as_json ? print(json{{"queue", name_}, {verb_, done_}}) : print_count(retries ? "ready again" : verb_);
-    if (!retries) return check_ids(" among its waiting entries and dead letters");
-    return check_ids(has_pages ? " among its dead letters and delayed entries" : " among its dead letters");
+    return check_ids(retries ? " among its dead letters and delayed entries"
+                             : " among its waiting entries and dead letters");
   }
 
   int discard() {
@@ -114,10 +109,10 @@ class entry_changer {
     (s && !is_final(s->state) ? active_ : missing_).push_back(id);
   }
 
-  /// This request also works below feature level 5.
-  void order_one(std::uint64_t id, machine::entry_order what) {
+  void remove_one(std::uint64_t id) {
     try {
-      if (!node_.ask(wire::order_entry{name_, id, what}, common_.patience()).is) return missing_.push_back(id);
+      if (!node_.ask(wire::order_entry{name_, id, machine::entry_order::remove}, common_.patience()).is)
+        return missing_.push_back(id);
       ++count_;
       if (prints_ids_) done_.push_back(id);
     } catch (const command_error& e) {
@@ -160,20 +155,18 @@ class entry_changer {
 
 int queue_order(const common& c, const std::string& name, machine::entry_order what, const entry_selection& s) {
   const bool retries = what == machine::entry_order::retry;
-  auto node = s.is_filtered || s.release_keys || s.dry_run ? connect_for_queue_control(c) : connect_for_queues(c);
-  entry_changer changer(c, std::move(node), name, retries ? machine::entry_action::retry : machine::entry_action::purge,
-                        s, retries ? "retried" : "removed");
-  return s.dry_run ? changer.print_dry_run() : changer.order(what);
+  entry_changer changer(c, name, retries ? machine::entry_action::retry : machine::entry_action::purge, s,
+                        retries ? "retried" : "removed");
+  return s.dry_run ? changer.print_dry_run() : changer.order();
 }
 
 int queue_discard(const common& c, const std::string& name, machine::entry_action what, const entry_selection& s) {
-  entry_changer changer(c, connect_for_queue_control(c), name, what, s,
-                        what == machine::entry_action::cancel ? "cancelled" : "purged");
+  entry_changer changer(c, name, what, s, what == machine::entry_action::cancel ? "cancelled" : "purged");
   return s.dry_run ? changer.print_dry_run() : changer.discard();
 }
 
 int queue_release_key(const common& c, const std::string& name, const std::string& key) {
-  auto node = connect_for_queue_control(c);
+  auto node = c.connect();
   existing_queue(c, node, name);
   if (!node.ask(wire::release_queue_key{name, key}, c.patience()).is)
     throw command_error(failed, fmt::format("{} has no idempotency key '{}': it is already free to use", name, key),

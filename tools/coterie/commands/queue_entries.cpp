@@ -131,7 +131,7 @@ wire::entry_status await_entry(const common& c, const std::string& name, std::ui
   // The first request does not wait, and its errors are final. They include a feature level that is too low.
   for (bool is_first = true; is_first || left() > ms(0); is_first = false) {
     try {
-      auto node = connect_for_queue_control(c);
+      auto node = c.connect();
       const auto wait = is_first ? ms(0) : std::clamp(left(), ms(0), longest_poll);
       node.ask(wire::wait_entry{name, id, wait}, wait + c.patience());
       if (auto s = existing_entry(c, node, name, id); is_final(s.state)) return s;
@@ -159,7 +159,7 @@ int print_entry_result(const common& c, const std::string& name, const wire::ent
 }
 
 int queue_entries(const common& c, const std::string& name, const entry_listing& listing) {
-  auto node = connect_for_queue_control(c);
+  auto node = c.connect();
   existing_queue(c, node, name);
   if ((c.as_json ? print_entries_as_json : print_entries_as_tables)(c, node, name, listing))
     complain(fmt::format("more than {} entries may match: raise --max, or use --all", listing.max));
@@ -167,7 +167,7 @@ int queue_entries(const common& c, const std::string& name, const entry_listing&
 }
 
 int queue_entry(const common& c, const std::string& name, std::uint64_t id) {
-  auto node = connect_for_queue_control(c);
+  auto node = c.connect();
   const auto s = existing_entry(c, node, name, id);
   const auto history =
       s.has_history ? node.ask(wire::get_entry_history{name, id}, c.patience()) : wire::entry_history();

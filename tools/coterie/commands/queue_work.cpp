@@ -68,10 +68,7 @@ class shift {
       ahead = clocks_ahead(asked, s);
     }
     ahead_ = *ahead;
-    if (!s.ready)
-      say("the node is not ready, so this worker receives no entries yet: see coterie status");
-    else if (const auto needed = machine::queue_level(opt_.name); s.level.now < needed)
-      say(fmt::format("this queue needs feature level {}: waiting for it, see coterie cluster level", needed));
+    if (!s.ready) say("the node is not ready, so this worker receives no entries yet: see coterie status");
     for (auto left = opt_.at_a_time; left > 0;) {
       const auto places = std::min(left, places_a_connection);
       auto& w = calls_.emplace_back(work_call{client(node.socket())});
@@ -343,10 +340,8 @@ int queue_work(const common& c, const queue_work_options& o) {
   ::signal(SIGTSTP, SIG_IGN);  // the commands would go on, and nobody would end them with their lease
   raise_descriptor_limit();
   workplace at;
-  const int status =
-      through_restarts([&] { return o.stores_result ? connect_for_queue_control(c) : connect_for_queues(c); },
-                       {"entries that were active will be delivered again", &at.signals, true},
-                       [&](client& node) { return shift(c, o, at).run(node); });
+  const int status = through_restarts(c, {"entries that were active will be delivered again", &at.signals, true},
+                                      [&](client& node) { return shift(c, o, at).run(node); });
   const int s = status == ok ? finish_output(at) : 0;
   return s != 0 ? 128 + s : status;
 }

@@ -17,22 +17,12 @@ std::string status_row(std::string_view name, const std::string& text) {
   return wrapped(fmt::format("{:<9}", fmt::format("{}:", name)), text);
 }
 
-/// The HTTP API of a node before version 0.6.0 has only warnings.
-json conditions_in(const json& s) {
-  if (const auto& all = value_at(s, "conditions"); all.is_array()) return all;
-  auto all = json::array();
-  for (const auto& text : value_at(s, "warnings")) all.push_back({{"severity", "warning"}, {"summary", text}});
-  return all;
-}
-
 bool has_lost_quorum(const json& s) { return number_at(s, "voters") > 0 && !flag_at(s, "quorum"); }
 
 std::string verdict_line(const json& s, const json& conditions) {
-  const auto count = [&](std::string_view severity) {
-    return std::count_if(conditions.begin(), conditions.end(),
-                         [&](const json& c) { return text_at(c, "severity") == severity; });
-  };
-  const auto critical = count("critical"), warnings = count("warning");
+  const auto critical = std::count_if(conditions.begin(), conditions.end(),
+                                      [](const json& c) { return text_at(c, "severity") == "critical"; });
+  const auto warnings = texts_at(s, "warnings").size();
   const auto state = text_at(s, "state");
   const bool is_drained = flag_at(s, "quorum") && (state == "passive" || state == "passivating");
   const auto text = fmt::format("node {} of cluster {} {}", text_at(s, "node"), text_at(s, "cluster"), state_phrase(s));
@@ -101,7 +91,7 @@ std::string state_phrase(const json& s) {
 }
 
 std::string status_text(const json& s) {
-  const auto conditions = conditions_in(s);
+  const auto& conditions = value_at(s, "conditions");
   auto text = verdict_line(s, conditions) + quorum_rows(s);
   if (const auto passive = texts_at(s, "passive"); !passive.empty())
     text += status_row("Passive", fmt::format("{} (until coterie activate)", fmt::join(passive, ", ")));

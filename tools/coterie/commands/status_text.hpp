@@ -1,4 +1,4 @@
-// Describes the status document of a node of any version for people. It must not depend on how the node is reached.
+// Describes the status document of a node for people. It must not depend on how the node is reached.
 #pragma once
 
 #include <string>

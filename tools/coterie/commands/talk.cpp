@@ -72,7 +72,7 @@ int listen_to(const common& c, const std::string& channel) {
         print_text(fmt::format("{}  {}\n", m->sender, visible(m->body)));
     }
   };
-  return through_restarts([&] { return c.connect(); }, {"messages that were sent in the meantime were missed"}, listen);
+  return through_restarts(c, {"messages that were sent in the meantime were missed"}, listen);
 }
 
 }  // namespace coterie::command

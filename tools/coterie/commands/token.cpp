@@ -17,12 +17,6 @@ namespace coterie::command {
 
 namespace {
 
-client node_that_knows_tokens(const common& c) {
-  return c.connect_since(
-      level_with::tokens,
-      "this node's version does not support API tokens: upgrade it, or choose another node with --node");
-}
-
 std::string read_token_file(const std::string& file) {
   std::array<std::byte, 1'024> all{};
   if (file == "-") return read_standard_input("token", all.size());
@@ -54,7 +48,7 @@ int token_add(const common& c, const token_options& o) {
   const auto role = std::ranges::find(render::role_names, o.role) - render::role_names.begin();
   const machine::token_record record{o.id, secure::hash_of_token(token), static_cast<machine::role>(role), o.names,
                                      o.lasts ? wall_now() + *o.lasts : wall_time()};
-  node_that_knows_tokens(c).ask(wire::add_token{record}, c.patience());
+  c.connect().ask(wire::add_token{record}, c.patience());
   auto j = to_json(record);
   if (o.from.empty()) j["token"] = token;
   if (c.as_json)
@@ -65,7 +59,7 @@ int token_add(const common& c, const token_options& o) {
 }
 
 int token_list(const common& c) {
-  const auto all = node_that_knows_tokens(c).ask(wire::list_tokens{}, c.patience()).tokens;
+  const auto all = c.connect().ask(wire::list_tokens{}, c.patience()).tokens;
   auto list = json::array();
   table t({"TOKEN", "ROLE", "NAMES", "ENDS"});
   for (const auto& one : all) {
@@ -78,7 +72,7 @@ int token_list(const common& c) {
 }
 
 int token_remove(const common& c, const std::string& id) {
-  node_that_knows_tokens(c).ask(wire::remove_token{id}, c.patience());
+  c.connect().ask(wire::remove_token{id}, c.patience());
   c.as_json ? print({{"id", id}, {"removed", true}}) : print_text(fmt::format("{} is removed\n", id));
   return ok;
 }

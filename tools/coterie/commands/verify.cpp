@@ -6,7 +6,6 @@
 #include <fmt/ranges.h>
 
 #include "commands.hpp"
-#include "managed/versions.hpp"
 #include "node/protocol.hpp"
 #include "shell/output.hpp"
 
@@ -86,10 +85,6 @@ std::string comparison_text(const wire::comparison_info& result) {
 
 int cluster_verify(const common& c) {
   auto node = c.connect();
-  if (const auto s = node.ask(wire::get_status{}, c.patience()); is_version_before(s.version, 1, 2))
-    raise(failure{errc::unavailable,
-                  fmt::format("{} runs version {}, which cannot compare replicas: upgrade it to 1.2.0 or later", s.node,
-                              s.version)});
   node.ask(wire::start_comparison{}, c.patience());
   const auto result = await_comparison(node, c.patience());
   const bool is_equal = !result.members.empty() && count_with(replica_verdict::equal, result) == result.members.size();

@@ -120,8 +120,6 @@ command_error api_client::error_in(http_response& response, deadline until) cons
   if (code.empty())
     return {is_temporary ? no_node : failed,
             fmt::format("unexpected HTTP status {}: check that this is the node's --api address", http_status)};
-  if (code == "not_found")
-    return {failed, "this node's version does not support the command over the HTTP API: run it on a node's machine"};
   if (code == "no_token")
     return {failed, "the token is unknown, expired or revoked: create one with 'coterie token add NAME --role read'"};
   // A proxy may echo the request's headers.

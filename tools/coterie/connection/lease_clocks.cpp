@@ -28,7 +28,7 @@ std::optional<clock_pair> clocks_ahead(clock_pair asked, const wire::response& a
   const auto now = clock_pair::now();
   if (std::chrono::nanoseconds(now.raw - asked.raw) > 1s) return std::nullopt;
   const auto* s = get_if<wire::status_info>(&answer);
-  if (s == nullptr || s->clocks.boot_ns == 0) return clock_pair{};  // an earlier version does not tell
+  if (s == nullptr) return clock_pair{};
   const auto& node = s->clocks;
   const bool same =
       asked.raw <= node.raw_ns && node.raw_ns <= now.raw && asked.boot <= node.boot_ns && node.boot_ns <= now.boot;

@@ -37,25 +37,15 @@ class control_view final : public node_view {
 
   json members(ms timeout) override { return render::to_json(ask(wire::get_members{}, timeout)); }
 
-  json replaceable(ms timeout) override {
-    const auto s = ask(wire::get_status{}, timeout);
-    if (s.level.supported >= level_with::moving_votes) return render::to_json(ask(wire::get_replaceable{}, timeout));
-    // The first release does not know that request, so the result is derived from its status.
-    if (!s.quorum)
-      throw command_error(no_quorum,
-                          "no node can be stopped safely: there is no contact with a majority of the voters");
-    const auto spare = s.quorum_alive - std::min(s.quorum_alive, s.quorum_size / 2 + 1);
-    return render::to_json(wire::replaceable_info{
-        spare > 0, spare, spare > 0 ? "" : fmt::format("{} of {} voters live", s.quorum_alive, s.quorum_size)});
-  }
+  json replaceable(ms timeout) override { return render::to_json(ask(wire::get_replaceable{}, timeout)); }
 
   int follow_events(std::uint64_t since, const std::function<void(const json&)>& show) override {
     const auto follow = [&](client& node) -> int {
       node.send(wire::follow_events{std::exchange(since, 0), true});
       for (;;) show(render::to_json(node.next_of<wire::event_out>()));
     };
-    return through_restarts([&] { return options_.connect(); },
-                            {"events may have been missed in the meantime, and event indexes start again"}, follow);
+    return through_restarts(options_, {"events may have been missed in the meantime, and event indexes start again"},
+                            follow);
   }
 
   std::string await_agreement(std::uint32_t count, ms timeout) override {
@@ -77,10 +67,11 @@ class control_view final : public node_view {
   }
 
  private:
-  /// The connection is kept only if the request succeeds.
+  /// The connection is kept only if the request succeeds. The node may have any version, because a package upgrade
+  /// replaces the CLI before it asks whether the old node is replaceable.
   template <wire::declared_request Request>
   wire::response_to<Request> ask(Request query, ms timeout) {
-    auto node = node_ ? std::move(*node_) : options_.connect();
+    auto node = node_ ? std::move(*node_) : options_.connect_to_any_version();
     node_.reset();
     auto response = node.ask(std::move(query), timeout);
     node_.emplace(std::move(node));

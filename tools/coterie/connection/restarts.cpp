@@ -28,18 +28,18 @@ int pause_for(ms span, const signal_queue* signals) {
   return 0;
 }
 
-int through_restarts(const std::function<client()>& connect, const restart_options& o,
-                     const std::function<int(client&)>& work) {
+int through_restarts(const common& c, const restart_options& o, const std::function<int(client&)>& work) {
   std::optional<std::pair<node_id, boot_epoch>> start;  // that was worked with last
   std::optional<command_error> gone;                    // why that ended
   bool has_restarted = false;
   for (int refusals = 0;;) {
     try {
-      auto node = connect();
+      auto node = c.connect_to_any_version();
       node.send(wire::get_status{});
       while (!wait_for(node.fd(), POLLIN, in(between_tries)))  // it may stand still
         if (const int signal = pause_for(ms(0), o.signals); signal != 0) return 128 + signal;
       const auto s = node.next_of<wire::status_info>();
+      refuse_old_node(s);
       const std::pair now(s.self, s.boot);
       if (gone && (s.state == wire::node_phase::stopping || s.state == wire::node_phase::leaving))
         throw command_error(no_node, "the node is still stopping");

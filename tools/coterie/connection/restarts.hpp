@@ -4,6 +4,7 @@
 #include <functional>
 #include <string_view>
 
+#include "commands.hpp"
 #include "connection/client.hpp"
 #include "shell/process.hpp"
 
@@ -18,8 +19,7 @@ struct restart_options {
 
 /// Calls `work` with a connection, and with a new one after each restart of the node, until it returns an exit status.
 /// Errors of the first connection end the command. A node that has restarted may need time to find a majority.
-int through_restarts(const std::function<client()>& connect, const restart_options&,
-                     const std::function<int(client&)>& work);
+int through_restarts(const common&, const restart_options&, const std::function<int(client&)>& work);
 
 /// Whether an error is one that goes when the node has caught up, or a majority is back.
 bool will_pass(const command_error&);

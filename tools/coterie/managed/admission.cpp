@@ -9,8 +9,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/level.hpp"
 #include "base/version.hpp"
-#include "managed/versions.hpp"
 #include "net/host_names.hpp"
 #include "net/listening.hpp"
 #include "run/run_notes.hpp"
@@ -42,6 +42,28 @@ struct node_report {
   pid_t process = 0;
 };
 
+/// A node of this version cannot run beside members that keep their cluster below the base level, so the update would
+/// take this machine out of the cluster. A node that supports a later level raises its cluster's level by itself.
+void refuse_low_level(const node_report& r) {
+  const auto& s = r.status;
+  const bool is_only_member = r.members.size() == 1 && s.quorum_size <= 1;
+  if (is_only_member || s.state == wire::node_phase::stopping) return;
+  const auto refuse = [](const std::string& cause, std::string_view remedy) {
+    throw command_error(failed,
+                        fmt::format("{}, but version {} needs a cluster at feature level {}: {}, or stop the "
+                                    "application and its node on all machines before you deploy this version",
+                                    cause, coterie_version, base_level, remedy),
+                        errc::bad_argument);
+  };
+  if (s.level.supported < base_level)
+    refuse(fmt::format("{} runs version {}", s.node, s.version), "first deploy 1.3.0 on all machines");
+  // A level that waits for nobody is about to rise, as in a new cluster.
+  if (s.level.supported == base_level && s.level.now < base_level && !s.level.waits_for.empty())
+    refuse(fmt::format("an older version or a hold on {} keeps the cluster at level {}",
+                       fmt::join(s.level.waits_for, ", "), s.level.now),
+           "first deploy 1.3.0 or run coterie cluster level release there");
+}
+
 /// Returns nothing unless the node responds. Throws if it is not for this application.
 std::optional<node_report> ask_running_node(const run_options& wanted) {
   const auto socket = wanted.local_home / "control.sock";
@@ -63,6 +85,7 @@ std::optional<node_report> ask_running_node(const run_options& wanted) {
                     wanted.local_home.string(), r.status.cluster, wanted.cluster),
         errc::bad_argument);
   std::erase_if(r.members, [](const auto& m) { return m.state == wire::member_standing::left; });
+  refuse_low_level(r);
   return r;
 }
 
@@ -168,8 +191,7 @@ std::optional<json> admission::check() {
   if (!node || node->status.state == wire::node_phase::stopping) return std::nullopt;
   const auto& [s, members, process] = *node;
   const bool is_alone = members.size() == 1 && (s.id ? s.quorum_size == 1 : wanted.seeds.empty());
-  const bool has_recovered = s.has_recovered || is_version_before(s.version, 0, 5);  // Those do not report it.
-  if (is_alone && !(s.quorum && has_recovered)) return std::nullopt;
+  if (is_alone && !(s.quorum && s.has_recovered)) return std::nullopt;
   // The first node of a restored or recovered cluster is alone on purpose, whatever its seeds are.
   if (is_alone && !s.is_restored && !wanted.seeds.empty() && !wanted.rejoin) {
     for (const auto& other : s.other_clusters)

@@ -18,7 +18,6 @@
 #include "managed/process_rules.hpp"
 #include "managed/project.hpp"
 #include "managed/updater.hpp"
-#include "managed/versions.hpp"
 #include "managed/watchdog.hpp"
 #include "net/control_place.hpp"
 #include "run/run_notes.hpp"
@@ -100,7 +99,6 @@ class attachment {
                          !f.is_users_lock_deleted && is_entrance_held();
 
     f.is_request_shared = claims_.has(process_fingerprint, process_rules::current_request(state_, f).fingerprint);
-    f.has_old_process = relay_.has_old_reader();
     f.has_other_process = claims_.find(process_fingerprint).has_value();
     f.has_staying_process = claims_.find(process_order).has_value();
     f.has_later_process = claims_.find(process_order, f.own.order + 1).has_value();
@@ -221,9 +219,8 @@ class attachment {
   outcome admit() {
     auto ready = admission_.check();
     if (!ready) return outcome::busy;
-    const auto version = ready->at("version").get<std::string>();
-    describe_node(version);
-    (*ready)["rewind"] = !is_version_before(version, 0, 6) && exists(directory_ / rewind_marker_name);
+    describe_node(ready->at("version").get<std::string>());
+    (*ready)["rewind"] = exists(directory_ / rewind_marker_name);
     (*ready)["exiting"] = true;
     out_.add(json_text(*ready));
     known_.is_ready = true;

@@ -54,7 +54,7 @@ class claims {
   bool has(fact f, std::uint64_t value) const { return find(f, value, value).has_value(); }
   /// Returns an order that is higher than those of all processes and of the node.
   std::uint64_t next_order() const;
-  /// Returns nothing for a node that is still starting, an external node and a node of version 0.5.0.
+  /// Returns nothing for a node that is still starting, and for an external node.
   std::optional<running_node> node() const;
 
  private:

@@ -8,7 +8,7 @@
 namespace coterie::command {
 
 log_relay::log_relay(const std::filesystem::path& directory, receiver to)
-    : lock_(directory / "reader.lock"), old_reader_(directory / old_reader_lock_name), to_(std::move(to)) {
+    : lock_(directory / "reader.lock"), to_(std::move(to)) {
   const auto path = directory / log_pipe_name;
   if (::mkfifo(path.c_str(), 0600) == 0 || errno == EEXIST)
     pipe_ = ::open(path.c_str(), O_RDWR | O_NONBLOCK | O_CLOEXEC | O_NOFOLLOW);
@@ -20,7 +20,7 @@ log_relay::~log_relay() { ::close(pipe_); }
 
 void log_relay::forward() {
   constexpr std::size_t max_line = 256u << 10;
-  is_reader_ = !has_old_reader() && lock_.try_lock(LOCK_EX);
+  is_reader_ = lock_.try_lock(LOCK_EX);
   std::array<char, 64u << 10> buffer;
   const auto size = is_reader_ ? ::read(pipe_, buffer.data(), buffer.size()) : 0;
   for (const char c : std::string_view(buffer.data(), size > 0 ? size : 0))

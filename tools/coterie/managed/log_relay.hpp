@@ -12,8 +12,6 @@
 namespace coterie::command {
 
 inline constexpr const char* log_pipe_name = "log.pipe";
-/// While any process of version 0.5.0 is attached, one of them holds this lock and reads the log.
-inline constexpr const char* old_reader_lock_name = "log.lock";
 
 class log_relay {
  public:
@@ -28,12 +26,11 @@ class log_relay {
   void forward();
   /// Returns the descriptor to poll, or -1 while another process is the reader.
   int fd() const { return is_reader_ ? pipe_ : -1; }
-  bool has_old_reader() const { return old_reader_.is_held(); }
 
  private:
   void forward_line(const std::string&) const;
 
-  const lock_file lock_, old_reader_;
+  const lock_file lock_;
   const receiver to_;
   int pipe_ = -1;
   bool is_reader_ = false;

@@ -59,7 +59,7 @@ class attached_applications final : public node_owner {
     node_rules::facts f{.now = clock::now(), .linger = saturated(request_.linger), .signalled = signalled_};
     f.is_used = !users_.try_lock(LOCK_EX);
     f.is_stop_requested = users_.flag();
-    f.has_signalled_process = signalled_ && (claims_.find(process_signalled) || old_reader_.is_held());
+    f.has_signalled_process = signalled_ && claims_.find(process_signalled);
     f.has_deleted_data = needs_health(state_, f) && reports_deleted_data(n);
     state_ = decide(state_, f);
     if (state_.in == phase::stopping_unused) return "no application is attached";
@@ -133,8 +133,7 @@ class attached_applications final : public node_owner {
 
   const node_request& request_;
   const std::filesystem::path data_, directory_ = run_notes{data_}.directory();
-  const lock_file own_{node_lock_descriptor}, users_{directory_ / users_lock_name},
-      old_reader_{directory_ / old_reader_lock_name};
+  const lock_file own_{node_lock_descriptor}, users_{directory_ / users_lock_name};
   const claims claims_{directory_};
   request_id id_;
   std::atomic<std::uint64_t> heartbeats_ = 0;

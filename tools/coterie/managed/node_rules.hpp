@@ -31,9 +31,9 @@ struct facts {
 
   // While it runs
   bool is_used = false;
-  bool is_stop_requested = false;      ///< The linger time has been cancelled.
-  bool has_signalled_process = false;  ///< A process of version 0.5.0 counts, because it publishes no signal.
-  bool has_deleted_data = false;       ///< It is needed only if needs_health() returns true.
+  bool is_stop_requested = false;  ///< The linger time has been cancelled.
+  bool has_signalled_process = false;
+  bool has_deleted_data = false;  ///< It is needed only if needs_health() returns true.
 
   // After it has stopped
   bool is_entrance_held = false;

@@ -10,8 +10,6 @@ namespace {
 
 constexpr std::chrono::milliseconds max_wait_for_stop{25'000}, max_wait_for_announcement{5'000};
 constexpr std::chrono::milliseconds attempt_interval{1'000};
-// When a process of version 0.5.0 exits, it takes a moment until the next one becomes visible.
-constexpr std::chrono::milliseconds min_time_unwanted{500};
 
 /// Makes one decision. Each `when_...` function handles the phase of that name.
 class decider {
@@ -80,7 +78,7 @@ class decider {
   bool has_resigned() const { return f_.is_signalled || f_.is_exiting; }
   bool has_managed_node() const { return f_.is_started && !f_.is_external; }
   bool is_own_request() const { return request_.fingerprint == f_.own.fingerprint; }
-  bool is_wanted() const { return is_own_request() || f_.is_request_shared || f_.has_old_process; }
+  bool is_wanted() const { return is_own_request() || f_.is_request_shared; }
 
   // Attaching
 
@@ -158,7 +156,6 @@ class decider {
   /// The latest process that waits for an update attempts it. If none waits, the latest process removes the tag and
   /// the reservation.
   bool is_attempt_due() {
-    if (!has_managed_node() || is_wanted()) s_.until.unwanted = f_.now + min_time_unwanted;
     s_.waits = has_managed_node() && !is_own_request() && (request_.order < f_.own.order || !is_wanted());
     const bool is_active = s_.waits ? !f_.has_later_waiting_process
                                     : has_managed_node() && !f_.has_waiting_process && !f_.has_later_process;
@@ -174,7 +171,7 @@ class decider {
   }
 
   obstacle obstacle_on_machine() const {
-    if (is_wanted() || f_.now < s_.until.unwanted || f_.has_later_process) return obstacle::wanted;
+    if (is_wanted() || f_.has_later_process) return obstacle::wanted;
     return f_.own.order < request_.order ? obstacle::older_processes : obstacle::none;
   }
 
@@ -253,8 +250,7 @@ class decider {
   /// Only the last process waits for the node.
   decision await_node() {
     const bool is_done = s_.stops_node ? !f_.is_node_lock_held : f_.is_killable;
-    if (is_done || f_.has_other_process || f_.has_old_process || f_.now >= s_.until.phase_end)
-      return go(phase::gone, action::none);
+    if (is_done || f_.has_other_process || f_.now >= s_.until.phase_end) return go(phase::gone, action::none);
     return s_.stops_node ? go(phase::awaiting_stop, action::request_stop)
                          : go(phase::awaiting_announcement, action::sleep);
   }
@@ -274,16 +270,15 @@ bool may_hold_entrance(phase p) {
 bool is_updating(phase p) { return p == phase::inspecting_unused || (p >= phase::inspecting && p <= phase::releasing); }
 
 state initial_state(time_point now, std::chrono::milliseconds timeout) {
-  return {.until = {.start = now + timeout, .vacant = now, .unwanted = now + min_time_unwanted}};
+  return {.until = {.start = now + timeout, .vacant = now}};
 }
 
-// A running node of version 0.5.0 publishes nothing, so it differs from every request and precedes it.
 request_id current_request(const state& s, const facts& f) {
   if (is_updating(s.in)) return s.outdated;
   return f.node.value_or(f.is_started ? request_id{} : s.last_node);
 }
 
-bool must_hand_over(const facts& f) { return !f.has_staying_process && !f.has_old_process && !f.is_external; }
+bool must_hand_over(const facts& f) { return !f.has_staying_process && !f.is_external; }
 
 decision decide(const state& s, const facts& f) { return decider(s, f).decide(); }
 

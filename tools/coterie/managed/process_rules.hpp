@@ -52,7 +52,7 @@ enum class action : std::uint8_t {
   wait,          ///< Relays the log and watches the node, the signals and the application for a moment.
   sleep,         ///< Only relays the log for a moment.
   enter,         ///< Tries to take the entrance lock.
-  check_node,    ///< Refuses settings that could not replace those of the running node.
+  check_node,    ///< Refuses a version or settings that could not replace those of the running node.
   join,          ///< Tries to take the users lock, and then publishes the request.
   launch,        ///< Tries to take the node lock, and then launches a node with `decision::request`.
   admit,         ///< Tells the application that the node is ready, if it is.
@@ -131,7 +131,7 @@ struct facts {
   bool is_program_installed = true;
 
   // The node
-  std::optional<request_id> node{};  ///< An external node and one of version 0.5.0 publish no request.
+  std::optional<request_id> node{};  ///< An external node publishes no request.
   bool is_external = false;
   bool is_node_lock_held = false;
   bool is_started = false;
@@ -142,7 +142,6 @@ struct facts {
   // The other processes
   bool is_entrance_held = false;
   bool is_request_shared = false;  ///< One of them has the fingerprint of current_request().
-  bool has_old_process = false;    ///< One has version 0.5.0. It publishes nothing, so it wants any node.
   bool has_other_process = false;
   bool has_staying_process = false;  ///< One is neither signalled nor exiting.
   bool has_later_process = false;    ///< Such a process has attached after this one.
@@ -155,7 +154,6 @@ struct deadlines {
   time_point start{};         ///< The node must be ready by then.
   time_point phase_end{};     ///< The reservation, the wait for the node lock, or the wait for a stop ends then.
   time_point vacant{};        ///< No node has run since then. The head starts count from this time.
-  time_point unwanted{};      ///< From then on, the running request has been unwanted for long enough.
   time_point next_attempt{};  ///< Of an update.
 
   auto operator<=>(const deadlines&) const = default;

@@ -105,11 +105,9 @@ looked_at look_at_node(const fs::path& socket, ms patience) {
   l.options.local_home = l.home;
   std::error_code ec;
   const bool has_directory = fs::is_directory(l.home, ec);
-  auto notes = has_directory ? run_notes{l.home}.settings() : std::nullopt;
+  const auto notes = has_directory ? run_notes{l.home}.settings() : std::nullopt;
   const auto status = has_directory ? status_if_responding(socket, std::min(patience, ms(1'000)))
                                     : client(socket).ask(wire::get_status{}, patience);
-  // An embedded node before 0.6.0 records nothing, so it leaves the record of another version in place.
-  if (notes && status && (*notes)["version"] != status->version) notes.reset();
   l.noted = add_notes(l, notes, true);
   l.has_settings = l.noted;
   if (!l.noted && status) l.options.name = status->node;
@@ -197,8 +195,8 @@ void refuse_what_cannot_run(const run_options& o) {
 
 std::string missing_settings(const looked_at& l) {
   return fmt::format(
-      "{} has not recorded its settings (a node records them only in a data directory, and an embedded node only since "
-      "0.6.0): pass the node's options instead, e.g. --config FILE",
+      "{} has not recorded its settings (a node records them only in a data directory): pass "
+      "the node's options instead, e.g. --config FILE",
       l.node.empty() ? l.home.string() : l.node);
 }
 
