@@ -70,28 +70,12 @@ void take_step(exchange& x, machine::step_kv step, F then) {
   });
 }
 
-/// Below level 6, the state machine compares only revisions, so this retries when another writer intervenes.
-void change_current_revision(exchange& x, const machine::kv_op& op, int attempts = 16) {
-  if (attempts == 0) throw problem{"limit", "the key is changing too often for If-Match: *", nullptr, true};
-  x.ask(wire::get_kv{x.name, false, true}, [&x, op, attempts](const wire::kv_list& l) {
-    if (l.values.empty()) has_other_revision(x.name, 0);
-    x.ask(wire::step_kv{{{{x.name, l.values.front().revision}}, {op}, x.guard()}},
-          [&x, op, attempts](const wire::kv_stepped& s) {
-            s.done ? reply_revision(x, s.revision) : change_current_revision(x, op, attempts - 1);
-          });
-  });
-}
-
 /// Serves `If-Match: *`.
 void change_existing(exchange& x, const machine::kv_op& op) {
-  x.ask_any(wire::step_kv{{{{x.name, machine::kv_condition::exists}}, {op}, x.guard()}},
-            [&x, op](const wire::response& r, bool) {
-              if (const auto* f = get_if<failure>(&r))
-                return f->code == errc::not_found && !x.session.session ? change_current_revision(x, op) : x.fail(*f);
-              const auto& s = get<wire::kv_stepped>(r);
-              if (!s.done) has_other_revision(x.name, 0);
-              reply_revision(x, s.revision);
-            });
+  x.ask(wire::step_kv{{{{x.name, machine::kv_condition::exists}}, {op}, x.guard()}}, [&x](const wire::kv_stepped& s) {
+    if (!s.done) has_other_revision(x.name, 0);
+    reply_revision(x, s.revision);
+  });
 }
 
 bool needs_existing(const request& r) { return r.if_match == "*" && !r.if_none_match; }
