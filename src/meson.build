@@ -44,6 +44,9 @@ aligned_alloc_source = files('aligned_alloc.cpp')
 # What hosts link: every layer, with nothing visible but what the public headers mark.
 have_libcoterie = sources.length() > 0
 if have_libcoterie
+  # The soname has the major version. So has the directory of the private libraries, so that two sonames can be installed together.
+  soversion = meson.project_version().split('.')[0]
+  private_directory = 'coterie-' + soversion
   whole = layer_libraries
   bound_later = []
   own_libraries = []
@@ -78,12 +81,12 @@ if have_libcoterie
       command: [copy, '--to', '@OUTDIR@'],
       depend_files: [scripts / 'renamed_copy.py', originals],
       install: true,
-      install_dir: get_option('libdir') / 'coterie',
+      install_dir: get_option('libdir') / private_directory,
     )
     foreach file : copies.to_list()
       own_libraries += file.full_path()
     endforeach
-    own_libraries += '-Wl,-rpath,$ORIGIN/coterie:$ORIGIN'
+    own_libraries += '-Wl,-rpath,$ORIGIN/@0@:$ORIGIN'.format(private_directory)
     link_depends += copies[0]
     whole = []
     foreach library : layer_libraries
@@ -113,7 +116,7 @@ if have_libcoterie
     link_args: ['-Wl,--version-script=' + meson.current_source_dir() / 'exports.map', '-Wl,-z,nodelete'] + own_libraries,
     link_depends: link_depends,
     version: meson.project_version(),
-    soversion: '1',
+    soversion: soversion,
     install: true,
   )
   coterie_dep = declare_dependency(link_with: libcoterie, include_directories: public_include, compile_args: abi_arguments)
@@ -133,7 +136,7 @@ if have_libcoterie
   endforeach
   cmake_words = {
     'version': meson.project_version(),
-    'soname': 'libcoterie.so.1',
+    'soname': 'libcoterie.so.' + soversion,
     'options': ';'.join(abi_arguments),
     'include': '/'.join(up) / get_option('includedir'),
   }

@@ -26,6 +26,8 @@ from nodes import CLI_TIMEOUT, COTERIE, TIMEOUT, check, eventually, finish, skip
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(COTERIE).resolve().parents[2]
 PROGRAM = re.search(r"```cpp\n(.*?)```", (SOURCE / "docs/reference/cpp.md").read_text(), re.S)[1]
+MAJOR = subprocess.check_output([SOURCE / "tools/version"], text=True).split(".")[0]
+PACKAGES = ["coterie", "libcoterie-dev", f"libcoterie{MAJOR}"]
 USR_MERGED = ("bin", "sbin", "lib", "lib32", "lib64", "libx32")
 
 
@@ -118,7 +120,7 @@ def make_packages(folder):
     status, out = run(SOURCE / "tools/package", "--built", BUILD, "--only", "deb", "--url", "https://example.org/coterie", folder, env=fast)
     check("tools/package", status == 0, out)
     packages = sorted(folder.glob("*.deb"))
-    check("three packages", [p.name.split("_")[0] for p in packages] == ["coterie", "libcoterie-dev", "libcoterie1"], packages)
+    check("three packages", [p.name.split("_")[0] for p in packages] == PACKAGES, packages)
     check("they name the repository", all(must("dpkg-deb", "--field", p, "Homepage") == "https://example.org/coterie\n" for p in packages))
     if shutil.which("lintian"):
         status, out = run("lintian", "--fail-on", "error", "--suppress-tags", "bogus-mail-host,bogus-mail-host-in-debian-changelog", *packages)
@@ -132,7 +134,7 @@ def host_programs(root, where=""):
     """The C++ reference's program, as its reader would build it."""
     home = root.path / "home/user"
     (home / "main.cpp").write_text(PROGRAM)
-    (home / "CMakeLists.txt").write_text("cmake_minimum_required(VERSION 3.16)\nproject(shop CXX)\nfind_package(coterie 0.2 REQUIRED)\n"
+    (home / "CMakeLists.txt").write_text("cmake_minimum_required(VERSION 3.16)\nproject(shop CXX)\nfind_package(coterie 1.3 REQUIRED)\n"
                                          "add_executable(shop main.cpp)\ntarget_link_libraries(shop coterie::coterie)\n")
     status, out = root.run("sh", "-c", "cd /home/user && g++ -std=c++20 main.cpp $(pkg-config --cflags --libs coterie) -o main && ./main")
     check("the C++ reference's program, by pkg-config", status == 0 and re.search(r"^import number 1$", out, re.M), out)
@@ -235,6 +237,47 @@ def as_service(root):
     sample.write_text(before)
     for file in secrets:
         file.unlink()
+
+
+def packages_of_1_3(folder: pathlib.Path, library: pathlib.Path) -> None:
+    """Builds stand-ins for the packages of 1.3.0, with their paths and dependencies. Each file contains only its package's name.
+
+    Built on this machine, that release's private libraries would have the same names as those in the package `library`.
+    """
+    contents = [pathlib.Path(name) for name in re.findall(r" \./(\S*[^/\s])$", must("dpkg-deb", "--contents", library), re.M)]
+    lib = next(path.parent for path in contents if path.name.startswith("libcoterie.so."))
+    private = [f"{lib}/coterie/{path.name}" for path in contents if path.parent.parent == lib]
+    check("the library's package has private libraries", private, contents)
+    for name, fields, files, links in (
+            ("coterie", "", ["usr/bin/coterie"], {}),
+            ("libcoterie1", "Multi-Arch: same\n", [f"{lib}/libcoterie.so.1.3.0", *private], {"libcoterie.so.1": "libcoterie.so.1.3.0"}),
+            ("libcoterie-dev", "Multi-Arch: same\nDepends: libcoterie1 (= 1.3.0-1)\n",
+             ["usr/include/coterie/coterie.hpp", f"{lib}/pkgconfig/coterie.pc"], {"libcoterie.so": "libcoterie.so.1"})):
+        tree = folder / name
+        for file in ("DEBIAN/control", f"usr/share/doc/{name}/copyright", *files):
+            (tree / file).parent.mkdir(parents=True, exist_ok=True)
+            (tree / file).write_text(name)
+        for link, target in links.items():
+            (tree / lib / link).symlink_to(target)
+        shared = must("dpkg-deb", "--field", library, "Architecture", "Maintainer")
+        (tree / "DEBIAN/control").write_text(f"Package: {name}\nVersion: 1.3.0-1\n{shared}{fields}Description: stand-in\n")
+        must("dpkg-deb", "-Znone", "--build", tree, folder)
+
+
+def beside_first_soname(root: clean_root, library: pathlib.Path) -> None:
+    """Upgrades `coterie` and `libcoterie-dev` from 1.3.0, while libcoterie1 stays for the applications that were built with it."""
+    packages_of_1_3(root.path / "root/1.3.0", library)
+    status, out = root.run("sh", "-c", "dpkg -i /root/1.3.0/*.deb && dpkg -i /root/*.deb && coterie --version")
+    check("the packages upgrade those of 1.3.0", status == 0 and f"coterie {MAJOR}." in out, out)
+    old = [path for name in root.run("dpkg", "--listfiles", "libcoterie1")[1].split() if (path := root.path / name.lstrip("/")).is_file()]
+    check("libcoterie1 keeps its files", len(old) > 3 and all(path.read_bytes() == b"libcoterie1" for path in old), old)
+    # The loader would fail on any of the stand-in's files.
+    status, out = root.run("sh", "-c", "cd /home/user && g++ -std=c++20 main.cpp $(pkg-config --cflags --libs coterie) -o new && ./new && ldd new")
+    check("a rebuilt program loads only the new libraries", status == 0 and f"libcoterie.so.{MAJOR} => " in out, out)
+    status, out = root.run("sh", "-c", "dpkg --purge libcoterie1 && cd /home/user && rm -r shop-data && ./new && rm -r shop-data")
+    check("it still runs without libcoterie1", status == 0, out)
+    status, out = root.run("dpkg", "--purge", *PACKAGES)
+    check("the upgraded packages can be purged", status == 0, out)
 
 
 # ---- what the command says of itself ----------------------------------------------------------------------------------
@@ -366,16 +409,16 @@ def main():
         (root.path / "etc/coterie/coterie.toml").open("a").write("# mine\n")
         status, out = root.run("sh", "-c", "dpkg --force-confold -i /root/*.deb && tail -n 1 /etc/coterie/coterie.toml")
         check("an upgrade keeps the settings", status == 0 and out.endswith("# mine\n"), out)
-        names = ["coterie", "libcoterie-dev", "libcoterie1"]
         shutil.rmtree(root.path / "home/user")
         (root.path / "home/user").mkdir()
-        status, out = root.run("dpkg", "--remove", *names)
+        status, out = root.run("dpkg", "--remove", *PACKAGES)
         left = {f for f in root.files() - before if not f.startswith("var/lib/coterie/")}
         check("a removal leaves settings and data", status == 0 and left == {"etc/coterie", "etc/coterie/coterie.toml", "var/lib/coterie"}, left or out)
-        status, out = root.run("dpkg", "--purge", *names)
+        status, out = root.run("dpkg", "--purge", *PACKAGES)
         left = root.files() - before
         check("a purge leaves nothing", status == 0 and not left and "coterie" not in (root.path / "etc/passwd").read_text(), left or out)
         (root.path / "home/user/main.cpp").write_text(PROGRAM)
+        beside_first_soname(root, packages[-1])
         installed_by_meson(root)
         as_subproject(folder)
     finish()
