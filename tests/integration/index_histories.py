@@ -6,7 +6,6 @@ usage: COTERIE=path/to/coterie index_histories.py [PART...]
 
 import contextlib
 import json
-import os
 import pathlib
 import shutil
 import subprocess
@@ -14,9 +13,9 @@ import sys
 from collections.abc import Iterator
 
 from api import door
+from archives import STORED, unpack
 from managed_apps import run_parts
-from nodes import COTERIE, TIMEOUT, check, cluster, eventually, same, skip
-from released import COMMITS, released
+from nodes import COTERIE, TIMEOUT, check, cluster, eventually, same
 
 sys.dont_write_bytecode = True
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "src/clients/python"))
@@ -280,17 +279,11 @@ def without_quorum(folder: pathlib.Path) -> None:
 
 
 def upgrade(folder: pathlib.Path) -> None:
-    if COMMITS["0.6.0"] not in os.environ.get("COTERIE_RELEASED", ""):
-        return skip("indexes of version 0.6.0", "COTERIE_RELEASED does not name it")
+    """Version 0.6.0 left two clusters of one node each, and indexes whose positions name no history."""
     with site(folder) as s:
-        s.program = released(folder / "released", "coterie", only=COMMITS["0.6.0"])[COMMITS["0.6.0"]]
+        unpack(STORED / "indexes-0.6.0.tar.xz", folder)
+        s.database += json.loads((folder / "database.json").read_text())
         indexes = {name: s.indexes(name) for name in "ab"}
-        for name, count in (("b", 3), ("a", 8)):
-            s.up(name, name)
-            s.write(name, count)
-            s.update(name, *indexes[name])
-            s.stop(name)
-        s.program = None
         s.up("a", "a")
         s.up("b", "a", "--rejoin")
         s.expect("upgrade and rejoin", "b", indexes["b"], 1)

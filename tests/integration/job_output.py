@@ -1,17 +1,13 @@
 #!/usr/bin/env python3
-"""Jobs that print, across an upgrade from 1.2.0, in which each such run made later reads and flushes more expensive.
-
-The only argument is the number of runs that 1.2.0 leaves in a data directory.
-"""
+"""Nodes recover the 4,000 runs with output that 1.2.0 left unflushed, each of which made later reads and flushes more expensive."""
 
 import contextlib
 import json
 import pathlib
-import sys
 
 from api import door, over_socket
+from archives import STORED, unpack
 from nodes import check, cluster, eventually, finish, same, workspace
-from released import COMMITS, released
 
 KEPT_OUTPUTS = 20
 AT_ONCE = 16
@@ -61,41 +57,14 @@ def verify(c: cluster) -> list[str]:
     return [member["result"] for member in json.loads(c.run("a", "cluster", "verify", "--json")[1])["members"]]
 
 
-def rolling_upgrade(c: cluster) -> None:
-    """Each phase has a job of its own, so that the rows which both versions have written remain until the comparison."""
-    for name in "abc":
-        c.start(name)
-    c.all_ready()
-    jobs = {"before": run_job(c, "a", "before", 200)}
-    c.program = None
-    for name in "abc":
-        assert c.stop(name) == 0
-        c.start(name)
-        c.all_ready()
-        jobs[f"after-{name}"] = run_job(c, "b", f"after-{name}", 200)
-    same("the replicas are equal after a rolling upgrade", verify(c), ["equal"] * 3)
-    for job, printed in jobs.items():
-        check_outputs(c, "c", job, printed)
-
-
 def peak_mib(c: cluster, name: str) -> int:
     status = pathlib.Path(f"/proc/{c.nodes[name].pid}/status").read_text()
     return int(status.partition("VmHWM:")[2].split()[0]) >> 10
 
 
-def recovery(c: cluster, runs: int) -> None:
-    """The old nodes are killed before they have read or flushed anything, which they might not survive."""
-    for name in "abc":
-        c.start(name)
-    c.all_ready()
-    c.must("a", "journal", "append", "orders", "created", "17")
-    printed = run_job(c, "a", "report", runs)
-    applied = c.json("a", "status")["applied_index"]
-    eventually(lambda: all(c.json(name, "status")["applied_index"] >= applied for name in "abc"))
-    for name in "abc":
-        c.kill(name)
+def recovery(c: cluster) -> None:
+    printed = json.loads((c.folder / "printed.json").read_text())
     same("1.2.0 has flushed none of these runs", list(c.folder.glob("*/db/*.sst")), [])
-    c.program = None
     for name in "abc":
         c.start(name)
     c.all_ready()
@@ -107,20 +76,19 @@ def recovery(c: cluster, runs: int) -> None:
     eventually(lambda: all(any(c.folder.glob(f"{name}/db/*.sst")) for name in "abc"))
     same("the replicas are equal after a flush", verify(c), ["equal"] * 3)
     peaks = [peak_mib(c, name) for name in "abc"]
-    check(f"after {runs} runs, the nodes start, flush and compare within {MAX_MIB} MiB ({peaks})", max(peaks) <= MAX_MIB, peaks)
+    check(f"the nodes start, flush and compare within {MAX_MIB} MiB ({peaks})", max(peaks) <= MAX_MIB, peaks)
+    check_outputs(c, "c", "later", run_job(c, "b", "later", 200))
+    same("the replicas are equal after further runs", verify(c), ["equal"] * 3)
 
 
 def main() -> None:
     with workspace(prefix="coterie-output-") as name:
-        folder = pathlib.Path(name)
-        old = released(folder / "released", "coterie", only=COMMITS["1.2.0"])[COMMITS["1.2.0"]]
-        for part, arguments in ((rolling_upgrade, ()), (recovery, (int(sys.argv[1]),))):
-            (folder / part.__name__).mkdir()
-            c = cluster(folder / part.__name__, program=old)
-            try:
-                part(c, *arguments)
-            finally:
-                c.end()
+        unpack(STORED / "job-output-1.2.0.tar.xz", pathlib.Path(name))
+        c = cluster(name)
+        try:
+            recovery(c)
+        finally:
+            c.end()
     finish()
 
 

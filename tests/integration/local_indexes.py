@@ -12,7 +12,8 @@ import subprocess
 import sys
 
 from api import door
-from managed_apps import Application, Machines, next_node, node_pid, run_parts, single, told, version_0_5
+from archives import STORED, unpack
+from managed_apps import Application, Machines, next_node, node_pid, run_parts, single, told
 from nodes import check, eventually, same
 from session_routes import session
 
@@ -62,11 +63,7 @@ def lost_disk(folder: pathlib.Path) -> None:
 
 
 def upgraded_directory(folder: pathlib.Path) -> None:
-    if not (old_program := version_0_5(folder)):
-        return
-    old = Application(single(folder / "data"), command=(old_program,))
-    old.ready()
-    old.close()
+    unpack(STORED / "managed-0.5.0.tar.xz", folder)
     same("a directory of version 0.5.0 is not rewound", Application(single(folder / "data")).outcome().get("rewind"), False)
 
 

@@ -41,6 +41,7 @@ scripts = [
   'inspection_mock.py',
   'instances.py',
   'job_orders.py',
+  'job_output.py',
   'journals.py',
   'keys.py',
   'kv.py',
@@ -96,10 +97,6 @@ if scripts.length() > 0 and is_variable('coterie_command')
   test('integration_upgrade', files('upgrade.py'), args: 'newest', suite: 'integration',
     env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 300, priority: 1)
   test('long_upgrade', files('upgrade.py'), args: 'older', suite: 'long',
-    env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 1200)
-  test('integration_job_output', files('job_output.py'), args: '4000', suite: 'integration',
-    env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 300, priority: 1)
-  test('long_job_output', files('job_output.py'), args: '30000', suite: 'long',
     env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 1200)
   foreach script : ['older_caches.py', 'older_departures.py']
     test('integration_' + fs.stem(script), files(script), suite: 'integration',

@@ -1,0 +1,12 @@
+"""Unpacks the archives in `stored`, which hold files that released programs left on disk. Its README.md describes each."""
+
+import pathlib
+import subprocess
+
+STORED = pathlib.Path(__file__).resolve().with_name("stored")
+
+
+def unpack(archive: pathlib.Path, folder: pathlib.Path) -> None:
+    """Keeps the permissions, which a node checks, and gives the files to the current user."""
+    folder.mkdir(exist_ok=True)
+    subprocess.run(["tar", "--extract", "--preserve-permissions", "--no-same-owner", "--file", archive, "--directory", folder], check=True)
