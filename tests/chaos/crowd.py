@@ -7,7 +7,7 @@ usage: COTERIE=path/to/coterie CROWD_HOST=path crowd.py [--nodes N,...] [--only 
 The parts:
   work     they start, are idle, work, and some crash
   roll     all hosts are restarted while they work
-  upgrade  the same, but they first run the newest version in COTERIE_RELEASED that has libcoterie.so.1. Its headers come from git, and
+  upgrade  the same, but they first run the previous release. Its library comes from COTERIE_RELEASED, its headers come from git, and
            the compiler is CXX.
   serf     agents of Serf start, are idle, and some crash
 Needs root, iproute2 and iptables; without them it exits with 77 and says what is missing.
@@ -35,7 +35,7 @@ import network  # noqa: E402
 from crowd_nodes import PATIENCE, SEEDS, cost, hosts, processes, serf_agents  # noqa: E402
 from harness import check_eventually  # noqa: E402
 from nodes import check, eventually, finish, results, skip  # noqa: E402
-from released import released  # noqa: E402
+from released import COMMITS, released  # noqa: E402
 
 P = TypeVar("P", bound=processes)
 Tell = Callable[[str, float], None]
@@ -254,20 +254,19 @@ def roll(h: hosts, today: str, o: argparse.Namespace, tell: Tell) -> None:
 
 
 def released_host(folder: pathlib.Path) -> str | None:
-    """crowd_host as a user of the released version has built it."""
+    """Builds crowd_host with the previous release, or returns None if its library or its headers are missing."""
+    commit = list(COMMITS.values())[-1]
+    headers = subprocess.run(["git", "-C", HERE.parent.parent, "archive", commit, "include"], capture_output=True) if shutil.which("git") else None
+    if not headers or headers.returncode != 0:
+        return None
     with contextlib.suppress(SystemExit):
-        for name, library in reversed(released(folder, "libcoterie.so.1").items()):
-            beside = pathlib.Path(library).parent
-            headers = subprocess.run(["git", "-C", HERE.parent.parent, "archive", name, "include"], capture_output=True) if shutil.which("git") else None
-            if not headers or headers.returncode != 0:
-                print(f"git has no headers of {name}")
-                continue
-            subprocess.run(["tar", "-x", "-C", beside], input=headers.stdout, check=True)
-            # An RPATH counts before LD_LIBRARY_PATH, which may name today's library.
-            subprocess.run([*os.environ.get("CXX", "c++").split(), "-std=c++20", "-pthread", f"-I{beside}/include", HERE / "crowd_host.cpp", library,
-                            f"-Wl,--disable-new-dtags,-rpath,{beside}", "-o", beside / "crowd_host"], check=True)
-            print(f"the upgrade begins with {name}")
-            return str(beside / "crowd_host")
+        [library] = released(folder, "libcoterie.so.?", only=commit).values()
+        beside = pathlib.Path(library).parent
+        subprocess.run(["tar", "-x", "-C", beside], input=headers.stdout, check=True)
+        # An RPATH counts before LD_LIBRARY_PATH, which may name today's library.
+        subprocess.run([*os.environ.get("CXX", "c++").split(), "-std=c++20", "-pthread", f"-I{beside}/include", HERE / "crowd_host.cpp", library,
+                        f"-Wl,--disable-new-dtags,-rpath,{beside}", "-o", beside / "crowd_host"], check=True)
+        return str(beside / "crowd_host")
     return None
 
 

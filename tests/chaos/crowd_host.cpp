@@ -1,6 +1,6 @@
 // One host of crowd.py: it reads a cache, waits for a lock and follows a journal. The owner of the lock `orders`
 // appends, that of `prices` changes a price, so the cluster's work is the same with any number of hosts. It uses only
-// what the headers of 0.2.0 have.
+// what the headers of the previous release have.
 //
 //   crowd_host FOLDER NAME BIND SEED,... [KEY_FILE]
 //

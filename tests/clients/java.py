@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Builds and lints the Java client's jar, and runs its README's examples and the JUnit tests in java/.
 
-usage: COTERIE=path/to/coterie java.py [--timing] [CLASS...]
+usage: COTERIE=path/to/coterie java.py [--timing] [CLASS... | --examples]
 --timing runs only the tests with the tag "timing", which a pause of the machine can fail.
+--examples runs only the README's examples.
 With names such as QueuesTest, only those classes run. A test prints `do ORDER NAME` to act on a node or token, and reads a line in response.
 Behaviour that all clients share is tested in tests/conformance.
 """
@@ -199,7 +200,8 @@ def run_examples(folder: pathlib.Path, jar: pathlib.Path) -> None:
 def main() -> None:
     need_tools()
     chosen = [word for word in sys.argv[1:] if word != "--timing"]
-    if not set(chosen) <= set(CLASSES):
+    only_examples = chosen == ["--examples"]
+    if not only_examples and not set(chosen) <= set(CLASSES):
         sys.exit("the test classes are " + ", ".join(CLASSES))
     for name in ("COTERIE_API", "COTERIE_TOKEN", "COTERIE_CA", "COTERIE_APP", "COTERIE_INSTANCE", "COTERIE_SESSIONS", "COTERIE_EXTERNAL_NODE"):
         os.environ.pop(name, None)
@@ -221,9 +223,10 @@ def main() -> None:
                 check_jar(jar)
                 check_names()
                 check("checkstyle finds nothing", *lint.result())
-            if not chosen:
+            if only_examples or not chosen:
                 run_examples(folder, jar)
-            run_tests(nodes, jar, chosen or [one for one in CLASSES if one not in SLOW + LAST])
+            if not only_examples:
+                run_tests(nodes, jar, chosen or [one for one in CLASSES if one not in SLOW + LAST])
             if slow:
                 slow.result()
                 run_tests(nodes, jar, LAST)

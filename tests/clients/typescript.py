@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """The client for TypeScript: packed, installed, linted, its README's examples, and the tests in typescript/.
 
-usage: COTERIE=path/to/coterie [NODE=another/node] typescript.py [--timing | --record-api]
+usage: COTERIE=path/to/coterie [NODE=another/node] typescript.py [--timing | --examples | --record-api]
 NODE runs the examples and the tests; the tools run with the node on the PATH.
 --timing runs only the cases that depend on real time, without packing or linting.
+--examples only installs the package, and runs the README's examples.
 --record-api rewrites typescript-released-api.txt from the last commit in tests/released/versions.txt. Run it after a release.
 """
 
@@ -215,6 +216,10 @@ def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
                 suite(user, path.stem, world, one)
         return
     prepare(build)
+    if "--examples" in sys.argv[1:]:
+        if install(build, user):
+            examples(build, user)
+        return
 
     def without_sessions() -> None:
         for name in ("services", "codecs", "stopping"):

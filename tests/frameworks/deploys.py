@@ -4,7 +4,7 @@
 usage: COTERIE=path/to/coterie [COTERIE_RELEASED=ARCHIVES] deploys.py [--timing] [gunicorn] [pm2]
 
 The machines are network namespaces, so the test needs root. Each has release directories and a link `current`.
-If COTERIE_RELEASED names version 0.5.0, the first release has that program, and its client from git.
+If COTERIE_RELEASED names the previous version, the first release has that program, and its client from git.
 With --timing, the nodes and clients have their default TTLs and timeouts, so the machine must be idle.
 """
 
@@ -39,7 +39,7 @@ from released import COMMITS, released  # noqa: E402
 from typescript import node_version  # noqa: E402
 
 APPS = ROOT / "tests/frameworks/deploys_apps"
-OLD_COMMIT = COMMITS["0.5.0"]
+OLD_VERSION, OLD_COMMIT = list(COMMITS.items())[-1]
 WORKERS = 2
 
 T = TypeVar("T")
@@ -231,9 +231,9 @@ class Pm2(Machine):
     long_timers = {"timeoutMs": 60_000, "sessionTtlMs": 60_000}
     program = pathlib.Path()
 
-    def pm2(self, command: str, treekill: bool = True) -> None:
+    def pm2(self, command: str) -> None:
         app = {"name": "shop", "cwd": str(self.current), "script": "server.js", "exec_mode": "cluster", "instances": WORKERS, "wait_ready": True,
-               "listen_timeout": 60_000, "kill_timeout": 30_000, "treekill": treekill, "env": {"SOCKET": str(self.socket)},
+               "listen_timeout": 60_000, "kill_timeout": 30_000, "env": {"SOCKET": str(self.socket)},
                "log_file": str(self.log), "merge_logs": True}
         (self.folder / "ecosystem.json").write_text(json.dumps({"apps": [app]}))
         self.run(self.program, command, "ecosystem.json")
@@ -247,8 +247,7 @@ class Pm2(Machine):
         """Checks the release first, because PM2 stops the old workers after `listen_timeout` even if the new ones fail."""
         self.run("node", "server.js", "--check", cwd=self.folder / release.name)
         self.link(release)
-        # A node of version 0.5.0 is a worker's descendant, which PM2 would kill. The changelog has this step.
-        self.pm2("reload", treekill=self.node_state()[0] != "0.5.0")
+        self.pm2("reload")
 
 
 class Site:
@@ -389,7 +388,7 @@ def find_versions(top: pathlib.Path) -> list[Version]:
     today = Version(pathlib.Path(COTERIE).resolve(), ROOT / "src/clients", top / "today")
     archive = subprocess.run(["git", "-C", ROOT, "archive", OLD_COMMIT, "src/clients/python", "src/clients/typescript"], capture_output=True)
     if OLD_COMMIT not in os.environ.get("COTERIE_RELEASED", "") or archive.returncode != 0:
-        skip("a new version", f"it needs version 0.5.0 ({OLD_COMMIT}) in COTERIE_RELEASED and in git")
+        skip("a new version", f"it needs version {OLD_VERSION} ({OLD_COMMIT}) in COTERIE_RELEASED and in git")
         return [today]
     subprocess.run(["tar", "-x", "-C", top], input=archive.stdout, check=True)
     return [Version(pathlib.Path(released(top / "released", "coterie", only=OLD_COMMIT)[OLD_COMMIT]), top / "src/clients", top / "old"), today]

@@ -1,10 +1,9 @@
 #!/usr/bin/env python3
-"""An expired certificate in use is critical on every node, and changes no vote or readiness, also under an older leader."""
+"""An expired certificate in use is critical on every node, and changes no vote or readiness."""
 
 import pathlib
 
 from certificates import authority
-from managed_apps import released_program
 from nodes import check, cluster, eventually, finish, same, workspace
 from ports import free_ports
 
@@ -14,13 +13,11 @@ def about_certificates(c: cluster, name: str) -> list[dict[str, str]]:
 
 
 def expire(c: cluster, ours: authority) -> None:
-    """The nodes a and b run the cluster's program, and c runs this version."""
     ours.give("c")
     ours.run("req", "-new", "-key", "c.key", "-subj", "/CN=c", "-out", "c.csr")
     ours.run("x509", "-req", "-in", "c.csr", "-CA", "authority.pem", "-CAkey", "authority.key", "-days", "-1", "-out", "api.pem")
     for name in "ab":
         c.start(name)
-    c.program = None
     c.start("c", "--api", f"127.0.0.1:{free_ports(1)[0]}", "--api-certificate", str(ours.folder / "api.pem"),
             "--api-certificate-key", str(ours.folder / "c.key"))
     c.all_ready()
@@ -42,7 +39,7 @@ def expire(c: cluster, ours: authority) -> None:
 def main() -> None:
     with workspace(prefix="coterie-expired-") as name:
         folder = pathlib.Path(name)
-        c = cluster(folder, program=released_program(folder, "1.2.0"))
+        c = cluster(folder)
         try:
             expire(c, authority(folder / "ours"))
         finally:

@@ -11,7 +11,7 @@ import shutil
 import subprocess
 
 from load import load, messages
-from managed_apps import Machines, cli, must, node_pid, released_program, run_parts, told, version_0_5
+from managed_apps import Machines, cli, must, node_pid, run_parts, told
 from nodes import COTERIE, TIMING, check, cluster, eventually, same
 
 SETTING = "--transfer-vote-on-stop"
@@ -169,57 +169,7 @@ def drill(folder: pathlib.Path) -> None:
     same("and stays active", told(folder / "a", "status")["state"], "active")
 
 
-def older_partner(folder: pathlib.Path) -> None:
-    folder.mkdir()
-    if not (program := version_0_5(folder)):
-        return
-    c = cluster(folder, "a")
-    try:
-        c.program = program
-        c.start("a", "--bootstrap", "single")
-        c.all_ready("a")
-        c.start("b")
-        c.all_ready("ab")
-        assert c.stop("a") == 0
-        c.program = None
-        c.start("a", SETTING)
-        check("the voter is upgraded beside a node of version 0.5.0", c.all_ready("ab") and eventually(c.leader) == "a")
-        assert c.stop("a") == 0
-        same("it takes the vote", c.run("b", "kv", "put", "k", "v")[0], 0)
-        c.start("a", SETTING)
-        check("and feeds the old voter again", c.all_ready("ab") and eventually(c.leader) == "b")
-    finally:
-        c.end()
-
-
-def partner_of_0_6(folder: pathlib.Path) -> None:
-    folder.mkdir()
-    if not (old := released_program(folder, "0.6.0")):
-        return
-    c = cluster(folder, "a")
-
-    def start(name: str, program: str | None, *more: str) -> None:
-        c.program = program
-        c.start(name, SETTING, *more)
-        c.program = None
-
-    try:
-        start("a", old, "--bootstrap", "single")
-        c.all_ready("a")
-        start("b", None)
-        check("a pair forms with a voter of version 0.6.0", c.all_ready("ab"))
-        check("a request for its vote says what to do", eventually(lambda: "restart a" in c.run("b", "cluster", "transfer", "b")[2]))
-        assert c.stop("a") == 0
-        start("a", old)
-        check("and that helps", c.all_ready("ab") and eventually(c.leader) == "b")
-        same("that version takes the vote on request", c.run("b", "cluster", "transfer", "a")[0], 0)
-        c.kill("b")
-        check("and writes alone", eventually(lambda: c.run("a", "kv", "put", "k", "v")[0] == 0))
-    finally:
-        c.end()
-
-
 if TIMING:  # An update gives the voter only 2.5 s to transfer its vote.
     run_parts(managed)
 else:
-    run_parts(switchover, passive_voter, old_voter_returns, drill, older_partner, partner_of_0_6)
+    run_parts(switchover, passive_voter, old_voter_returns, drill)

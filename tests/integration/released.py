@@ -6,12 +6,13 @@ import subprocess
 import sys
 import tarfile
 
-# The commit of each released version, oldest first.
+# The commits of the releases that tests run, oldest first. This version works beside the last one. The one before it only shows
+# how a node treats a cluster that is too old.
 COMMITS = dict(line.split() for line in (pathlib.Path(__file__).resolve().parents[1] / "released/versions.txt").read_text().splitlines())
 
 
 def version_of(command: str) -> list[int]:
-    """Returns the version of a CLI, e.g. [0, 5, 0]."""
+    """Returns the version of a CLI, e.g. [1, 3, 0]."""
     return [int(part) for part in subprocess.check_output([command, "--version"], text=True).split()[1].split(".")]
 
 

@@ -1,20 +1,23 @@
 #!/usr/bin/env python3
-"""The exported symbols, the metrics and the HTTP API of each released version may only grow. LIBRARY is today's.
+"""The HTTP API, the metrics and the names in C and C++ of the previous release are still there.
 
-With `--record DIRECTORY`, it writes those of COTERIE and LIBRARY there instead, for tools/build_released.
+A name may be missing only if that release marked it as superseded, or if the changelog's table "Removed names" lists it.
+With `--record DIRECTORY`, this script writes the HTTP API and the metrics of COTERIE there instead, for tools/build_released.
 """
 
 import json
 import os
 import pathlib
 import re
-import subprocess
+import shutil
 import sys
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "integration"))
+import cpp_names  # noqa: E402
 from api import monitoring, over_socket  # noqa: E402
-from nodes import check, cluster, eventually, finish, workspace  # noqa: E402
+from nodes import check, cluster, eventually, finish, skip, workspace  # noqa: E402
 from ports import free_ports  # noqa: E402
+from previous import COMMIT, ROOT, VERSION, export, upgrade_notes  # noqa: E402
 from released import released  # noqa: E402
 
 PROSE = {"description", "remedy", "summary", "title", "version"}
@@ -54,31 +57,59 @@ def served(folder):
         c.end()
 
 
-def exported_symbols() -> str:
-    return subprocess.check_output(["nm", "-D", "--defined-only", os.environ["LIBRARY"]], text=True)
-
-
 def record(directory: pathlib.Path) -> None:
     with workspace("coterie-interfaces-") as folder:
         document, metrics = served(folder)
-    # Weak symbols depend on the optimization level, and applications cannot use the `impl` classes.
-    symbols = re.findall(r" T (?!\w+4impl)(\w+)", exported_symbols())
     (directory / "openapi.json").write_text(json.dumps(document, indent=1))
-    (directory / "symbols.txt").write_text("\n".join(symbols))
     (directory / "metrics.txt").write_text("\n".join(sorted(set(metrics))))
 
 
-def main():
-    with workspace("coterie-interfaces-") as folder:
-        versions = released(folder, "openapi.json")
-        document, metrics = served(folder)
-        symbols = exported_symbols().split()
-        for name, path in versions.items():
-            missing = [part for part in lost(json.loads(pathlib.Path(path).read_text()), document) if DESCRIBED_IN_PROSE not in part]
-            check(f"{name}: its HTTP API is there", not missing, missing)
-            for what, now in [("symbols", symbols), ("metrics", metrics)]:
-                then = set(pathlib.Path(path).with_name(f"{what}.txt").read_text().split())
-                check(f"{name}: its {len(then)} {what} are there", then and then <= set(now), sorted(then - set(now)))
+def is_listed_as_removed(name: str, interface: str) -> bool:
+    """In a row such as "`journal::keep`, `async_keep`", the class also applies to the later names. A removed class includes its members."""
+    *scopes, member = name.removeprefix("coterie::").removeprefix("::").split("::")
+    table = upgrade_notes().partition("#### Removed names")[2]
+    for interfaces, removed in re.findall(r"^\| (.*?) \| (.*?) \|", table, re.M):
+        if re.search(interface, interfaces):
+            scope: list[str] = []
+            for listed in re.findall(r"`([\w:]+)", removed):
+                *own_scope, last = listed.split("::")
+                scope = own_scope or scope
+                if last in scopes and not own_scope or last == member and scope == scopes:
+                    return True
+    return False
+
+
+def check_names(folder: pathlib.Path) -> None:
+    if not shutil.which("doxygen"):
+        skip("the names in C and C++", "doxygen is not installed")
+        return
+    names, missing = cpp_names.compare(folder / "sources/include", ROOT / "include", folder / "doxygen")
+    samples = {"coterie::queue::dead_letters", "coterie::job_options::keep", "coterie::cache::remove_tagged", "::coterie_campaign", "::COTERIE_RETRY"}
+    check("the comparison sees functions, data members, templates and enumerators", samples <= names, samples - names)
+    unlisted = sorted(name for name in missing if not is_listed_as_removed(name, r"\bC\b"))
+    check(f"the {len(names)} names in C and C++ of {VERSION} are there", not unlisted, unlisted)
+
+
+def check_node(folder: pathlib.Path) -> None:
+    [record] = map(pathlib.Path, released(folder, "openapi.json", only=COMMIT).values())
+    document, metrics = served(folder)
+    missing = [part for part in lost(json.loads(record.read_text()), document) if DESCRIBED_IN_PROSE not in part]
+    check(f"the HTTP API of {VERSION} is there", not missing, missing)
+    aliases = (folder / "sources/docs/reference/metrics.md").read_text(encoding="utf-8").partition("\n## Aliases\n")[2]
+    names = set(record.with_name("metrics.txt").read_text().split()) - set(re.findall(r"`(\w+)`", aliases))
+    unlisted = sorted(name for name in names - set(metrics) if not is_listed_as_removed(name, "Metrics"))
+    check(f"the {len(names)} metrics of {VERSION} are there", names and not unlisted, unlisted)
+
+
+def main() -> None:
+    with workspace("coterie-interfaces-") as name:
+        folder = pathlib.Path(name)
+        export(folder / "sources", "include", "docs/reference/metrics.md")
+        check_names(folder)
+        if COMMIT in os.environ.get("COTERIE_RELEASED", ""):
+            check_node(folder)
+        else:
+            skip("the HTTP API and the metrics", f"COTERIE_RELEASED does not name version {VERSION}")
 
 
 if sys.argv[1:2] == ["--record"]:

@@ -4,27 +4,12 @@ test('released_headers', files('headers.py'), suite: 'contract', timeout: 300)
 # Changes of the schemas keep released data readable, or fail tools/check.
 test('released_schemas', files('schemas.py'), suite: 'contract', timeout: 300)
 
-# A host that was written for the first release compiles with today's headers, and runs. One that was built with a later
-# one runs with today's library.
-if have_libcoterie
-  test('released_host',
-    executable('released_host', 'host.cpp', include_directories: public_include, link_with: libcoterie,
-      dependencies: dependency('threads'), override_options: hardly_run),
-    suite: 'contract',
-    timeout: 120,
-  )
-  test('released_program', files('host.py'),
-    suite: 'integration',
-    env: {'LIBRARY': libcoterie.full_path()},
-    depends: libcoterie,
-    timeout: 120,
-  )
-endif
+# The names and the manual of the previous release keep working. Only the suite `long` repeats the slow tests of its pages.
 if is_variable('coterie_command')
-  test('released_interfaces', files('interfaces.py'),
-    suite: 'integration',
-    env: {'LIBRARY': libcoterie.full_path(), 'COTERIE': coterie_command.full_path()},
-    depends: [libcoterie, coterie_command],
-    timeout: 120,
-  )
+  released_environment = {'COTERIE': coterie_command.full_path(), 'CXX': ' '.join(cpp.cmd_array())}
+  test('released_interfaces', files('interfaces.py'), suite: 'integration', env: released_environment, depends: coterie_command,
+    timeout: 300)
+  manual_test = {'env': released_environment, 'depends': [coterie_command, libcoterie, failing_new]}
+  test('released_manual', files('manual.py'), suite: 'docs', timeout: 900, kwargs: manual_test)
+  test('long_released_manual', files('manual.py'), args: '--long', suite: 'long', is_parallel: false, timeout: 7200, kwargs: manual_test)
 endif

@@ -65,7 +65,7 @@ REFUSED = {
     "a field that moves into a union": ([replace("Pair", "{", "{ union {"), replace("Pair", "}", "} }")], "Pair@0 was released as"),
     "exchanged ordinals": ([replace("KvOp", "amount @3", "amount @4"), replace("KvOp", "lasts @4", "lasts @3")], "KvOp@4 was renumbered"),
     "a removed field": ([replace("Pair", "value @1", "# value @1")], "is missing"),
-    "a release that is not recorded": ([(r"\A0\.1\.0 .*", r"\g<0>99.0.0 0000000\n")], "99.0.0 are not recorded"),
+    "a release that is not recorded": ([(r"\A\d+\.\d+\.\d+ .*", r"\g<0>99.0.0 0000000\n")], "99.0.0 are not recorded"),
 }
 
 

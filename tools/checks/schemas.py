@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Records the released Cap'n Proto schemas, and compares today's with them (the check `schemas` of tools/check).
 
-usage: schemas.py record    rewrites the record from the commits in tests/released/versions.txt
+usage: schemas.py record    records the releases in tests/released/versions.txt, and keeps the record of earlier ones
        schemas.py sizes     prints the C++ header with the released sizes of list elements; the build runs this
 
 docs/internals/protocol.md states the rules, under "Versions".
@@ -19,14 +19,6 @@ Say = Callable[[pathlib.Path, int, str], None]
 
 RECORD, RELEASES, LEVELS = "src/wire/schemas/released.txt", "tests/released/versions.txt", "src/base/level.hpp"
 LOG_ENTRY = "Commands"
-PREAMBLE = """\
-# The released schemas. `tools/checks/schemas.py record` generates this file. Do not edit it.
-# Each release lists only what it added or changed:
-#   release VERSION FEATURE_LEVEL
-#   element STRUCT DATA_WORDS POINTERS    (the struct's size when it first appeared in a list)
-#   STRUCT@ORDINAL NAME TYPE[=DEFAULT] POSITION [tagBIT=VALUE for each enclosing union] [<= LARGEST_VALUE]
-#   ENUM@ORDINAL NAME
-"""
 
 
 # ---- the schemas of a source tree -----------------------------------------------------------------------------------
@@ -96,9 +88,7 @@ def read_schemas(root: pathlib.Path) -> Schemas:
 
 
 def read_levels(root: pathlib.Path) -> dict[str, int]:
-    """Returns `newest_level` and the level of each feature. The first release had no such file."""
-    if not (root / LEVELS).exists():
-        return {"newest_level": 1}
+    """Returns `newest_level` and the level of each feature."""
     return {name: int(level) for name, level in re.findall(r"(\w+) = (\d+);", (root / LEVELS).read_text())}
 
 
@@ -135,8 +125,9 @@ def describe_release(version: str, tree: pathlib.Path, earlier: Record) -> Itera
 
 
 def record_releases(root: pathlib.Path) -> str:
-    text = PREAMBLE
-    for version, commit in map(str.split, (root / RELEASES).read_text().splitlines()):
+    releases = [line.split() for line in (root / RELEASES).read_text().splitlines()]
+    text = (root / RECORD).read_text().partition(f"\nrelease {releases[0][0]} ")[0]
+    for version, commit in releases:
         with tempfile.TemporaryDirectory() as tree:
             archive = subprocess.check_output(["git", "archive", commit, "src/*.capnp", "src/base"], cwd=root)
             subprocess.run(["tar", "-x", "-C", tree], input=archive, check=True)

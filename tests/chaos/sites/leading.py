@@ -53,22 +53,3 @@ def unrest(s: stage, seconds: float) -> str | None:
                 return f"{name} cannot append: {s.told()}"
         time.sleep(0.5)
     return None if s.term() == term else f"term {term} before, now {s.told()}"
-
-
-def old_leader(s: stage) -> None:
-    s.programs = {"e": s.options.old}
-    s.form()
-    force_to_lead(s, "e")
-    check_eventually("all append", s.all_append)
-    keeps_its_leader(s, "a released leader moves nothing", 60)
-
-
-def old_voters(s: stage) -> None:
-    s.programs = dict.fromkeys("ab", s.options.old)
-    s.form()
-    force_to_lead(s, "e")
-    comes_near(s, "c")
-    check_eventually("all append", s.all_append)
-    keeps_its_leader(s, "released voters are not chosen", 60)
-    unread = {n: s.status(n)["counters"].get("frame.undecodable", 0) for n in VOTERS}
-    check("each version reads what the other says", not any(unread.values()), unread)

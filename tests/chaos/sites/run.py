@@ -9,10 +9,9 @@ usage: COTERIE=path CHAOS_WIRE=path CHAOS_CLIENT=path run.py [--short] [--keep D
   black_hole    large datagrams vanish
   moving        nodes get another address, or sleep for longer than their session
   cut_off       a site without a majority, and its return
-  old_leader, old_voters    placement beside each released version that COTERIE_RELEASED names
 
-Without names all of them run, three at a time, each in a process and a network of its own: seven minutes. --short takes two, and leaves out
-the released versions. CHECK_HISTORY judges histories as for rack.py.
+Without names all of them run, three at a time, each in a process and a network of its own: seven minutes. --short takes two.
+CHECK_HISTORY judges histories as for rack.py.
 Needs root, iproute2, iptables and /dev/net/tun; without them it exits with 77.
 """
 
@@ -36,8 +35,7 @@ import leading  # noqa: E402
 import moving  # noqa: E402
 import network  # noqa: E402
 import paths  # noqa: E402
-from nodes import check, finish, results, skip  # noqa: E402
-from released import COMMITS, released  # noqa: E402
+from nodes import check, finish, results  # noqa: E402
 from stage import SPREAD, no_use_going_on, stage  # noqa: E402
 
 SCENARIOS: dict[str, tuple[Callable[[stage], None], dict[str, float]]] = {
@@ -47,8 +45,6 @@ SCENARIOS: dict[str, tuple[Callable[[stage], None], dict[str, float]]] = {
     "moving": (moving.moving, SPREAD),
     "cut_off": (cut_off.cut_off, cut_off.SITES),
     "black_hole": (paths.black_hole, SPREAD),
-    "old_leader": (leading.old_leader, SPREAD),
-    "old_voters": (leading.old_voters, SPREAD),
 }
 SKIPPED = 77
 AT_ONCE = 3  # a cluster under load takes a quarter of a core
@@ -59,7 +55,6 @@ def parse() -> argparse.Namespace:
     p.add_argument("scenarios", nargs="*", metavar="SCENARIO")
     p.add_argument("--short", action="store_true", help="as the tests run it")
     p.add_argument("--keep", type=pathlib.Path, metavar="DIR", help="logs and histories stay there")
-    p.add_argument("--old", metavar="COMMAND", help="only this released version")
     o = p.parse_args()
     if unknown := set(o.scenarios) - set(SCENARIOS):
         p.error(f"no scenario is called {', '.join(sorted(unknown))}")
@@ -85,10 +80,10 @@ def play(name: str, o: argparse.Namespace) -> None:
         shutil.rmtree(folder)
 
 
-def play_all(runs: dict[str, list[str]], o: argparse.Namespace) -> None:
+def play_all(names: list[str], o: argparse.Namespace) -> None:
     """Lines are told as they come, behind the name of their run."""
     def one(name: str) -> int:
-        words = ["setpriv", "--pdeathsig", "TERM", "--", sys.executable, __file__, *runs[name], *["--short"] * o.short]
+        words = ["setpriv", "--pdeathsig", "TERM", "--", sys.executable, __file__, name, *["--short"] * o.short]
         with subprocess.Popen(words + (["--keep", str(o.keep)] if o.keep else []), stdout=subprocess.PIPE, text=True) as child:
             for line in child.stdout or ():
                 word, _, rest = line.partition(" ")
@@ -101,7 +96,7 @@ def play_all(runs: dict[str, list[str]], o: argparse.Namespace) -> None:
 
     outcomes: list[str] = []
     with concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:
-        statuses = dict(zip(runs, pool.map(one, runs)))
+        statuses = dict(zip(names, pool.map(one, names)))
     if set(statuses.values()) == {SKIPPED}:
         sys.exit(SKIPPED)
     results.update(passed=outcomes.count("ok"), failed=outcomes.count("failed"))
@@ -113,21 +108,11 @@ def main() -> None:
     o = parse()
     if o.keep:
         o.keep.mkdir(parents=True, exist_ok=True)
-    with_old = not o.short and (o.old or os.environ.get("COTERIE_RELEASED"))
-    if not (with_old or o.short or o.scenarios):
-        skip("scenarios with released versions", "COTERIE_RELEASED is not set")
-    names = o.scenarios or [n for n in SCENARIOS if with_old or not n.startswith("old_")]
-    with tempfile.TemporaryDirectory(prefix="coterie-released-") as folder:
-        runs = {n: [n] for n in names if not n.startswith("old_")}
-        if beside_old := [n for n in names if n not in runs]:
-            versions = {"given": o.old} if o.old else released(folder, "coterie")
-            versions = {v: command for v, command in versions.items() if v in ("given", COMMITS["0.1.0"], COMMITS["0.2.0"])}  # Later ones place the leader.
-            runs |= {f"{n} {version}": [n, "--old", command] for n in beside_old for version, command in versions.items()}
-            os.environ.pop("LD_LIBRARY_PATH", None)  # each command has its own library
-        if len(names) == 1 and (o.old or not beside_old):
-            play(names[0], o)
-        else:
-            play_all(runs, o)
+    names = o.scenarios or list(SCENARIOS)
+    if len(names) == 1:
+        play(names[0], o)
+    else:
+        play_all(names, o)
     finish()
 
 

@@ -63,7 +63,6 @@ class stage(rack.loaded):
 
     def __init__(self, folder: pathlib.Path, sites: dict[str, float], options: argparse.Namespace) -> None:
         super().__init__(folder, VOTERS, options, wan(sites))
-        self.programs: dict[str, str] = {}  # of nodes that are not of this version
         self.by_name: set[str] = set()  # nodes that listen at any address, and are known by a host name
         subprocess.run([COTERIE, "key", "generate", str(folder / "key")], check=True, capture_output=True)
         self.publish_names()
@@ -78,15 +77,11 @@ class stage(rack.loaded):
         config = ["--config", str(self.folder / f"{name}.toml")] if name in VOTERS else []
         # `ip netns exec` gives each process mounts of its own.
         before = ["sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', str(self.folder / "hosts")]
-        words = [self.programs.get(name, COTERIE), "run", "--name", name, *place, "--seeds", self.seeds, "--data", str(self.folder / name),
-                 "--standbys", "0", *self.security(), *config, *more]
+        words = [COTERIE, "run", "--name", name, *place, "--seeds", self.seeds, "--data", str(self.folder / name),
+                 "--standbys", "0", "--key", str(self.folder / "key"), *config, *more]
         with open(self.folder / f"{name}.log", "ab") as log:
             self.nodes[name] = subprocess.Popen([*network.inside(name), *before, *words], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         self.state[name] = "up"
-
-    def security(self) -> list[str]:
-        """The first released version knows no keys."""
-        return ["--insecure"] if self.programs else ["--key", str(self.folder / "key")]
 
     def form(self) -> None:
         for name in VOTERS:
@@ -99,9 +94,7 @@ class stage(rack.loaded):
         return api.door(self.folder / name / "api.sock")
 
     def look(self, name: str, what: str) -> Any:
-        """As `coterie WHAT --json`, and without a process where the node has the HTTP API. None: it does not answer."""
-        if name in self.programs:
-            return self.json(name, what)
+        """As `coterie WHAT --json`, but without a process. None: it does not answer."""
         with contextlib.suppress(OSError, http.client.HTTPException), contextlib.closing(api.over_socket(self.folder / name / "api.sock")) as c:
             c.timeout = 5
             c.request("GET", f"/v1/{what}")
@@ -136,8 +129,6 @@ class stage(rack.loaded):
         return max(self.status(n).get("term", 0) for n in names)
 
     def appends(self, name: str) -> bool:
-        if name in self.programs:
-            return bool(self.run(name, "journal", "append", "signs", "t", "alive")[0] == 0)
         with contextlib.suppress(OSError):
             return bool(self.door(name)("POST", "journals/signs", "alive", timeout_ms=3000).status == 201)
         return False
