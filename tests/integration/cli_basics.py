@@ -9,9 +9,7 @@ import os
 import pathlib
 import re
 import signal
-import socket
 import subprocess
-import threading
 
 from nodes import CLI_TIMEOUT, COTERIE, LONG_TIMERS, TIMEOUT, TIMING, alive, check, cluster, eventually, finish, workspace
 
@@ -224,24 +222,6 @@ def shared_locks(c):
     check("all are given back", eventually(lambda: shown()["held"] == 0))
 
 
-def answering_once(target: pathlib.Path) -> str:
-    """Returns the path of a socket that relays one request to `target`, and ignores all later ones."""
-    path = target.with_name("once.sock")
-    path.unlink(missing_ok=True)
-    listener = socket.create_server(str(path), family=socket.AF_UNIX)
-
-    def relay() -> None:
-        with listener, listener.accept()[0] as caller, socket.socket(socket.AF_UNIX) as node:
-            node.connect(str(target))
-            node.sendall(caller.recv(1 << 20))
-            caller.sendall(node.recv(1 << 20))
-            while caller.recv(1 << 20):
-                pass
-
-    threading.Thread(target=relay, daemon=True).start()
-    return str(path)
-
-
 def lost_locks(c):
     def hold(name, *options):
         holder = subprocess.Popen([COTERIE, "--node", "c", "lock", "exec", name, *options, "--",
@@ -258,9 +238,6 @@ def lost_locks(c):
     c.signal("c", signal.SIGSTOP)
     status, _, errors = c.run("c", "--timeout", "100ms", "lock", "break", "stuck", fence)
     c.signal("c", signal.SIGCONT)
-    check("a frozen node is sent no break", status == 5 and c.json("c", "lock", "show", "stuck")["held"] == 1, errors)
-    status, _, errors = eventually(lambda: run("--timeout", "100ms", "lock", "break", "stuck", fence, node=answering_once(c.folder / "c/control.sock")),
-                                   lambda result: result[0] != 5)
     check("a break without an answer has an unknown outcome", status == 7, errors)
     holder.terminate()
     holder.wait()

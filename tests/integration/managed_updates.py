@@ -259,9 +259,6 @@ def only_member_of_1_2(folder: pathlib.Path) -> None:
     old = Application(single(data, name="a"), command=[program])
     pid = old.ready()["pid"]
     run_cli(program, data, "kv", "put", "k", "v").check_returncode()
-    for line in ("kv put k other", "instance prune shop --unused-for 1d", "lock exec l -- true", "journal follow j"):
-        done = run_cli(COTERIE, data, *line.split())
-        check(f"{line} refuses a node of 1.2.0", done.returncode != 0 and "a runs version 1.2.0" in done.stderr, done)
     same("status still works for the upgrade's scripts", told(data, "status").get("version"), "1.2.0")
     same("a cluster's only member admits a deploy", Application(single(data, name="a")).outcome().get("pid"), pid)
     old.close()

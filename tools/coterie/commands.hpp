@@ -32,14 +32,7 @@ struct common {
   ms timeout{5'000};
   std::vector<std::string> arguments;  ///< The whole command line, without the name of the program.
   api_options api;
-  /// Throws if the node is too old for this CLI.
   client connect() const {
-    auto n = connect_to_any_version();
-    refuse_old_node(n.ask(wire::get_status{}, patience()));
-    return n;
-  }
-  /// The caller either calls refuse_old_node() itself, or only inspects the node.
-  client connect_to_any_version() const {
     if (api.is_given()) throw needs_control_connection();
     return client(find_node(node, timeout));
   }

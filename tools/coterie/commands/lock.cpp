@@ -163,7 +163,6 @@ class exec {
   }
 
   void compare_clocks(const wire::response& answer) {
-    if (const auto* status = get_if<wire::status_info>(&answer)) refuse_old_node(*status);
     const auto ahead = clocks_ahead(clocks_asked_, answer);
     if (!ahead) return ask_clocks();
     clocks_call_.reset();
@@ -338,7 +337,7 @@ int lock_exec(const common& c, const lock_exec_options& o) {
     return run_behind_front([&](const caller_info& front, signal_queue& signals) {
       try {
         signals.ignore_reloads(is_under_nohup());
-        auto node = c.connect_to_any_version();
+        auto node = c.connect();
         return exec(c, o, signals, node, front).run();
       } catch (const command_error& e) {
         own(e);

@@ -15,7 +15,6 @@
 
 #include <fmt/format.h>
 
-#include "base/level.hpp"
 #include "connection/remote.hpp"
 #include "connection/tcp.hpp"
 #include "net/control_place.hpp"
@@ -90,13 +89,6 @@ command_error needs_control_connection() {
           "this command needs a node's control socket or the cluster key, because only members, status, events and "
           "cluster voters can use the HTTP API: run it on a node's machine, or pass --cluster-key FILE and the "
           "address of a node's --control listener as --node HOST:PORT"};
-}
-
-void refuse_old_node(const wire::status_info& s) {
-  if (s.level.supported >= base_level) return;
-  throw command_error(failed, fmt::format("{} runs version {}, but this CLI needs 1.3.0 or later: use the CLI of that "
-                                          "version, or upgrade the node",
-                                          s.node, s.version));
 }
 
 fs::path find_node(const std::string& given, ms patience) {

@@ -43,8 +43,6 @@ std::string named_node(const std::string& option);
 bool is_url(std::string_view);
 /// Returns the error of a command that was asked to use the HTTP API, but does not support it.
 command_error needs_control_connection();
-/// Throws if the node lacks the base feature level. It would silently ignore the fields that it does not know.
-void refuse_old_node(const wire::status_info&);
 /// The socket for what the user said: a path, a directory, a name or an address; the only running node when it is
 /// empty.
 std::filesystem::path find_node(const std::string& said, ms patience);

@@ -67,11 +67,10 @@ class control_view final : public node_view {
   }
 
  private:
-  /// The connection is kept only if the request succeeds. The node may have any version, because a package upgrade
-  /// replaces the CLI before it asks whether the old node is replaceable.
+  /// The connection is kept only if the request succeeds.
   template <wire::declared_request Request>
   wire::response_to<Request> ask(Request query, ms timeout) {
-    auto node = node_ ? std::move(*node_) : options_.connect_to_any_version();
+    auto node = node_ ? std::move(*node_) : options_.connect();
     node_.reset();
     auto response = node.ask(std::move(query), timeout);
     node_.emplace(std::move(node));

@@ -34,12 +34,11 @@ int through_restarts(const common& c, const restart_options& o, const std::funct
   bool has_restarted = false;
   for (int refusals = 0;;) {
     try {
-      auto node = c.connect_to_any_version();
+      auto node = c.connect();
       node.send(wire::get_status{});
       while (!wait_for(node.fd(), POLLIN, in(between_tries)))  // it may stand still
         if (const int signal = pause_for(ms(0), o.signals); signal != 0) return 128 + signal;
       const auto s = node.next_of<wire::status_info>();
-      refuse_old_node(s);
       const std::pair now(s.self, s.boot);
       if (gone && (s.state == wire::node_phase::stopping || s.state == wire::node_phase::leaving))
         throw command_error(no_node, "the node is still stopping");
