@@ -7,34 +7,32 @@ examples = [
   'session_store',
 ]
 if have_libcoterie
-  # The examples must use only the standard forms of the API.
-  example_dep = declare_dependency(compile_args: ['-DCOTERIE_WARN_DEPRECATED', '-Werror=deprecated-declarations'], dependencies: coterie_dep)
   foreach name : examples
-    test('example_' + name, executable('example_' + name, name + '.cpp', dependencies: example_dep, override_options: hardly_run),
+    test('example_' + name, executable('example_' + name, name + '.cpp', dependencies: coterie_dep, override_options: hardly_run),
       suite: 'examples',
       timeout: 60,
     )
   endforeach
   test('example_asio_service',
-    executable('example_asio_service', 'asio_service.cpp', dependencies: [example_dep, asio_dep], override_options: 'optimization=0'),
+    executable('example_asio_service', 'asio_service.cpp', dependencies: [coterie_dep, asio_dep], override_options: 'optimization=0'),
     suite: 'examples',
     timeout: 60,
   )
   if add_languages('c', native: false, required: false)
-    c_host = executable('example_c_host', 'c_host.c', dependencies: [example_dep, dependency('threads')], override_options: 'c_std=c11')
+    c_host = executable('example_c_host', 'c_host.c', dependencies: [coterie_dep, dependency('threads')], override_options: 'c_std=c11')
     in_a_new_home = 'home=$(mktemp -d) && "$0" "$home" | grep -x "welcome: ann" && rm -r "$home"'
     test('example_c_host', find_program('sh'), args: ['-c', in_a_new_home, c_host], suite: 'examples', timeout: 60)
-    c_service = executable('example_c_service', 'c_service.c', dependencies: [example_dep, dependency('threads')], override_options: 'c_std=gnu11')
+    c_service = executable('example_c_service', 'c_service.c', dependencies: [coterie_dep, dependency('threads')], override_options: 'c_std=gnu11')
     if is_variable('coterie_command')
       test('example_c_service', files('../../tests/chaos/c_service.py'), args: c_service, suite: 'chaos',
         env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 300)
     endif
   endif
   # tests/chaos/exceptions.py runs this one, and makes its node fail.
-  restarting_host = executable('example_restarting_host', 'restarting_host.cpp', dependencies: example_dep, override_options: hardly_run)
+  restarting_host = executable('example_restarting_host', 'restarting_host.cpp', dependencies: coterie_dep, override_options: hardly_run)
   if is_variable('failing_new')
     test('example_restarting_host', exceptions_script, args: ['--host', restarting_host], suite: 'examples', kwargs: exceptions_options)
   endif
   # A server: tests/integration/balancers.py runs it.
-  executable('example_web_host', 'web_host.cpp', dependencies: [example_dep, boost_dep, dependency('threads')], override_options: hardly_run)
+  executable('example_web_host', 'web_host.cpp', dependencies: [coterie_dep, boost_dep, dependency('threads')], override_options: hardly_run)
 endif

@@ -20,7 +20,6 @@
 
 #include "coterie/async.hpp"
 #include "coterie/common.hpp"
-#include "coterie/legacy/deprecation.h"
 #include "coterie/serializer.hpp"
 
 namespace coterie {
@@ -65,12 +64,9 @@ struct by_copy_t {
 /// Selects the overload of cache_manager::get() that copies values to other nodes and requires a serializer for them.
 inline constexpr by_copy_t by_copy{};
 
-struct entry_terms;
 /// The TTL and tags of one cache entry. To set them, pass a `per_entry` callback to cache_manager::get(). The cache
 /// calls it for each value that is loaded, put or received from another node.
-using entry_options = entry_terms;
-/// Older name of entry_options.
-struct COTERIE_DEPRECATED_NAME("use entry_options") entry_terms {
+struct entry_options {
   /// This entry's TTL, counted from when the value was loaded or put. If cache_settings also sets an expiry, the entry
   /// expires at whichever time comes first.
   std::optional<ms> expire_after{};
@@ -160,12 +156,11 @@ std::shared_ptr<const void> make_value(const void* source) {
 /// Refers to an object that a cache may move from.
 struct value_source {
   const void* object;
-  value_factory fallback;  ///< Serves a cache that was created with the headers of 1.0.0 or earlier.
 };
 
 template <class V>
 value_source source_of(std::type_identity_t<V>&& v) noexcept {
-  return {std::addressof(v), &make_value<V>};
+  return {std::addressof(v)};
 }
 
 struct config_cache;
@@ -202,16 +197,13 @@ class [[gnu::visibility("default")]] cache_core {
   value construct(value_source) const;
   void put(const std::string& key, value_source);
   bool put_if_absent(const std::string& key, value_source);
-  // Programs that were built with the headers of 1.0.0 or earlier call these two.
-  void put(const std::string& key, value);
-  bool put_if_absent(const std::string& key, value);
   /// Replaces the key's value only if the cached value is still the same object as `expected`. Returns true if it did.
   bool replace_if(const std::string& key, const value& expected, value);
   /// Removes the key only if its cached value is still the same object as `expected`. Returns true if it did.
   bool remove_if(const std::string& key, const value& expected);
   bool remove(const std::string& key);
   void remove_all();
-  void remove_marked(std::string_view mark);
+  void remove_tagged(std::string_view tag);
   void invalidate_and_wait(const std::string& key, ms timeout);
   void invalidate_and_wait(const std::string& key, ms timeout, std::error_code&);
   void invalidate_and_wait(const held_lock&, const std::string& key, ms timeout);
@@ -378,7 +370,7 @@ class cache {
   /// Invalidates all entries that have the tag (see entry_options) on all nodes. If cache_settings::by_copy is set, or
   /// no `per_entry` callback was passed to cache_manager::get(), the cache does not track tags and this call clears all
   /// of its entries. Fails with errc::bad_name unless the tag is 1 to 255 bytes of printable UTF-8.
-  void remove_tagged(std::string_view tag) { core_.remove_marked(tag); }
+  void remove_tagged(std::string_view tag) { core_.remove_tagged(tag); }
   /// Invalidates the key and blocks until every live node has applied the invalidation. Fails with errc::indeterminate
   /// after `timeout`, and with errc::limit if 65,536 calls are already pending on this node; in both cases the
   /// invalidation continues in the background. Fails with errc::closed if the node ends before all have confirmed it,
@@ -457,12 +449,9 @@ class cache {
     return async_invalidate(by, key, timeout.rounded);
   }
 
-#include "coterie/legacy/cache.ipp"
-
  private:
   friend class cache_manager;
   explicit cache(detail::cache_core core) : core_(std::move(core)) {}
-  // In get_all(), this lambda would have the symbol of a released one with other captures, and a linker could mix them.
   std::vector<detail::cache_core::value> find_or_load(
       const std::vector<K>& keys, const std::function<std::vector<V>(const std::vector<K>&)>& load) {
     std::vector<std::string> encoded;
@@ -537,7 +526,7 @@ class local_cache {
   /// Invalidates all entries.
   void remove_all() { core_.remove_all(); }
   /// Invalidates all entries that have the tag. See cache::remove_tagged().
-  void remove_tagged(std::string_view tag) { core_.remove_marked(tag); }
+  void remove_tagged(std::string_view tag) { core_.remove_tagged(tag); }
   /// Returns the cached keys, in no particular order.
   std::vector<K> keys() const {
     std::vector<K> r;
@@ -549,8 +538,6 @@ class local_cache {
   cache_stats stats() const { return core_.stats(); }
   /// Returns the name of the cache.
   const std::string& name() const noexcept { return core_.name(); }
-
-#include "coterie/legacy/cache.ipp"
 
  private:
   friend class cache_manager;
@@ -760,9 +747,6 @@ class [[gnu::visibility("default")]] cache_manager {
   /// Returns a local cache that only callers with the same `module_id` share. It is removed with its last handle.
   detail::cache_core open_in_module(const void* module_id, std::string_view name, detail::cache_types,
                                     detail::value_factory);
-  // Programs that were built with the headers of 1.0.0 or earlier call these two.
-  detail::cache_core open(std::string_view name, detail::cache_types, const cache_settings&);
-  detail::cache_core open(std::string_view name, detail::cache_types, const cache_settings&, detail::terms_function);
   std::shared_ptr<impl> impl_;
 };
 

@@ -15,7 +15,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "coterie/legacy/deprecation.h"
 #include "coterie/version.h"
 
 #ifdef __cplusplus
@@ -358,11 +357,9 @@ coterie_call* coterie_queue_add(coterie_node*, const char* queue, const char* ty
                                 const char* key, const char* group, int64_t delay);
 /* The outcomes that a queue handler can return. */
 enum coterie_work {
-  COTERIE_DONE = 0,   /* The entry is complete and leaves the queue. */
-  COTERIE_RETRY = 1,  /* Retry after the backoff; dead-letter after the last attempt. */
-  COTERIE_REJECT = 2, /* Dead-letter the entry now. */
-  COTERIE_TRY_AGAIN COTERIE_DEPRECATED("use COTERIE_RETRY") = COTERIE_RETRY,
-  COTERIE_REFUSED COTERIE_DEPRECATED("use COTERIE_REJECT") = COTERIE_REJECT
+  COTERIE_DONE = 0,  /* The entry is complete and leaves the queue. */
+  COTERIE_RETRY = 1, /* Retry after the backoff; dead-letter after the last attempt. */
+  COTERIE_REJECT = 2 /* Dead-letter the entry now. */
 };
 /* Starts a worker that calls `f` for up to `concurrency` entries in parallel, each on its own thread. The item's `more`
  * is the fencing token. `f` returns a coterie_work and may write an error message to `why`, which holds 1,000 bytes
@@ -588,12 +585,6 @@ int coterie_listen(coterie_node*, const char* channel, coterie_listener, void* u
  * lasting loss of its quorum, or when messages were dropped because the listener fell behind. `on_gap` may be NULL. */
 int coterie_listen_with_gaps(coterie_node*, const char* channel, coterie_listener, void (*on_gap)(void* user),
                              void* user, coterie_subscription**);
-
-/* ---- Superseded functions */
-
-COTERIE_DEPRECATED("use coterie_campaign()")
-int coterie_stand(coterie_node*, const char* name, void (*f)(void* user, uint64_t fence, const coterie_stop*),
-                  void* user, coterie_subscription**);
 
 #pragma GCC visibility pop
 #ifdef __cplusplus

@@ -9,10 +9,7 @@
 #include <utility>
 
 #include "coterie/common.hpp"
-#include "coterie/legacy/deprecation.h"
 #include "coterie/locks.hpp"
-
-COTERIE_BEGIN_LEGACY_USE
 
 namespace coterie {
 
@@ -35,7 +32,7 @@ class [[gnu::visibility("default"), nodiscard("call campaign() to become a candi
   /// `label` is text of up to 255 bytes, such as this node's address, that leader() reports while this node leads. The
   /// call fails with errc::limit if this node already runs 1,000 campaigns. It can also fail with errc::bad_name or
   /// errc::closed.
-  subscription campaign(term lead, std::string label = {}) { return stand(std::move(lead), std::move(label)); }
+  subscription campaign(term lead, std::string label = {});
 
   /// Returns the current leader, or nullopt if there is none. Needs a quorum and has the same errors as
   /// cluster_mutex::info().
@@ -54,8 +51,6 @@ class [[gnu::visibility("default"), nodiscard("call campaign() to become a candi
   /// Returns the name of the election.
   const std::string& name() const noexcept { return name_; }
 
-#include "coterie/legacy/election.ipp"
-
  private:
   friend struct detail::maker;
   explicit election(std::shared_ptr<detail::lock_core>, std::string name) noexcept;
@@ -64,5 +59,3 @@ class [[gnu::visibility("default"), nodiscard("call campaign() to become a candi
 };
 
 }  // namespace coterie
-
-COTERIE_END_LEGACY_USE

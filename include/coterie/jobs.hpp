@@ -16,9 +16,6 @@
 
 #include "coterie/async.hpp"
 #include "coterie/common.hpp"
-#include "coterie/legacy/deprecation.h"
-
-COTERIE_BEGIN_LEGACY_USE
 
 namespace coterie {
 
@@ -182,11 +179,8 @@ struct job_config {
   friend bool operator==(const job_config&, const job_config&) = default;
 };
 
-struct job_terms;
-/// Additional settings of a job. They are separate from job_config to preserve binary compatibility.
-using job_options = job_terms;
-/// Older name of job_options.
-struct COTERIE_DEPRECATED_NAME("use job_options") job_terms {
+/// Additional settings of a job, which job_service::schedule_job() takes beside the job_config.
+struct job_options {
   std::map<std::string, std::string> tags{};  ///< The job runs only on nodes that have all of these tags (up to 16).
   /// How long to keep a finished job. A job with no future runs is deleted this long after its last run.
   ms keep = std::chrono::hours(7 * 24);
@@ -298,8 +292,8 @@ class [[gnu::visibility("default")]] job_service {
   /// its own thread. The limit does not apply to run_mode::local jobs or to callbacks registered with their own
   /// executor. Fails with errc::bad_argument if `concurrency` is out of range, or with errc::closed if the node has
   /// stopped.
-  void set_concurrency(std::size_t concurrency) { set_places(concurrency); }
-  void set_concurrency(std::size_t concurrency, std::error_code & ec) { set_places(concurrency, ec); }
+  void set_concurrency(std::size_t concurrency);
+  void set_concurrency(std::size_t concurrency, std::error_code&);
 
   /// Creates a job with the given id. If the job already exists, `if_exists` decides whether it is kept or replaced.
   /// Returns true if the job was created or changed. The call is atomic, so several nodes can safely schedule the same
@@ -463,8 +457,6 @@ class [[gnu::visibility("default")]] job_service {
     return async_stale_history(id, max, max_age.rounded);
   }
 
-#include "coterie/legacy/job_service.ipp"
-
  private:
   friend struct detail::maker;
   explicit job_service(std::shared_ptr<detail::job_core>) noexcept;
@@ -472,5 +464,3 @@ class [[gnu::visibility("default")]] job_service {
 };
 
 }  // namespace coterie
-
-COTERIE_END_LEGACY_USE

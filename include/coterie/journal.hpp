@@ -15,9 +15,6 @@
 
 #include "coterie/async.hpp"
 #include "coterie/common.hpp"
-#include "coterie/legacy/deprecation.h"
-
-COTERIE_BEGIN_LEGACY_USE
 
 namespace coterie {
 
@@ -186,12 +183,12 @@ class [[gnu::visibility("default")]] journal {
   [[nodiscard("false means that the wait timed out")]] bool wait_visible(ms timeout, std::error_code&);
 
   /// Sets how long all nodes retain the journal's entries, from 1 s to 10 years. Needs a quorum.
-  void set_retention(any_duration retention) { keep(retention); }
-  void set_retention(any_duration retention, std::error_code & ec) { keep(retention, ec); }
+  void set_retention(any_duration retention);
+  void set_retention(any_duration retention, std::error_code&);
   /// Sets this journal's maximum message length, from 2,047 to 1,048,576 characters, on all nodes. Regardless of this
   /// setting, a message cannot exceed 1 MiB in bytes. Existing entries are not affected. Needs a quorum.
-  void set_max_message_length(std::size_t characters) { allow(characters); }
-  void set_max_message_length(std::size_t characters, std::error_code & ec) { allow(characters, ec); }
+  void set_max_message_length(std::size_t characters);
+  void set_max_message_length(std::size_t characters, std::error_code&);
 
   /// Returns a handle that reads this journal as the named consumer. Each consumer has its own durable read cursor on
   /// this node, which starts at the oldest entry. The returned handle uses that cursor for peek(), process(), count(),
@@ -246,8 +243,8 @@ class [[gnu::visibility("default")]] journal {
   async_call<std::uint64_t> async_cursor() const;
   async_call<void> async_reset();
   async_call<bool> async_wait_visible(ms timeout);
-  async_call<void> async_set_retention(any_duration retention) { return async_keep(retention); }
-  async_call<void> async_set_max_message_length(std::size_t characters) { return async_allow(characters); }
+  async_call<void> async_set_retention(any_duration retention);
+  async_call<void> async_set_max_message_length(std::size_t characters);
   async_call<std::vector<std::string>> async_consumers() const;
   async_call<void> async_remove_consumer(std::string_view name);
   /// Appends an entry asynchronously and delivers its id to an Asio completion token. Include coterie/asio.hpp to use
@@ -299,8 +296,6 @@ class [[gnu::visibility("default")]] journal {
   }
   async_call<bool> async_wait_visible(detail::inexact_duration timeout) { return async_wait_visible(timeout.rounded); }
 
-#include "coterie/legacy/journal.ipp"
-
  private:
   friend class index_feed;
   friend struct detail::maker;
@@ -310,5 +305,3 @@ class [[gnu::visibility("default")]] journal {
 };
 
 }  // namespace coterie
-
-COTERIE_END_LEGACY_USE

@@ -13,18 +13,14 @@
 #include "coterie/async.hpp"
 #include "coterie/common.hpp"
 #include "coterie/journal.hpp"
-#include "coterie/legacy/deprecation.h"
-#include "coterie/legacy/kv_step.hpp"  // IWYU pragma: export
 #include "coterie/queue.hpp"
-
-COTERIE_BEGIN_LEGACY_USE
 
 namespace coterie {
 
 namespace detail {
 class node_core;
 class kv_reader;
-struct kv_steps;
+struct kv_commit;
 }  // namespace detail
 
 /// A key and its value at the time of a read.
@@ -96,7 +92,7 @@ class kv_transaction {
 
   /// Adds the condition that the key has this revision. Revision 0 requires that the key does not exist.
   kv_transaction& if_revision(std::string_view key, std::uint64_t revision) {
-    keys_.if_revision(key, revision);
+    conditions_.push_back({std::string(key), revision});
     return *this;
   }
   /// Makes the transaction conditional on the key's existence, whatever its revision.
@@ -104,41 +100,40 @@ class kv_transaction {
   /// Makes the transaction conditional on a lock, as returned by cluster_mutex::guard(). If the lock has been released
   /// or lost since then, the commit fails with errc::lock_lost. A transaction can depend on one lock: a second call
   /// with another name or fencing token throws coterie::error with errc::bad_argument.
-  kv_transaction& only_with(held_lock lock) {
-    keys_.only_with(std::move(lock));
-    return *this;
-  }
+  [[gnu::visibility("default")]] kv_transaction& only_with(held_lock lock);
   /// Sets the key's value and TTL. A `ttl` of 0 means no expiry.
   kv_transaction& put(std::string_view key, std::string_view value, ms ttl = {}) {
-    keys_.put(key, value, ttl);
+    operations_.push_back({action::put, std::string(key), std::string(value), 0, ttl});
     return *this;
   }
   /// Adds `amount` to the counter stored at `key`, like kv_store::add(). `ttl` applies only if the operation creates
   /// the key.
   kv_transaction& add(std::string_view key, std::int64_t amount, ms ttl = {}) {
-    keys_.add(key, amount, ttl);
+    operations_.push_back({action::add, std::string(key), {}, amount, ttl});
     return *this;
   }
   /// Resets the key's TTL, like kv_store::touch(). A `ttl` of 0 removes the expiry.
   kv_transaction& touch(std::string_view key, ms ttl) {
-    keys_.touch(key, ttl);
+    operations_.push_back({action::touch, std::string(key), {}, 0, ttl});
     return *this;
   }
   /// Deletes the key.
   kv_transaction& remove(std::string_view key) {
-    keys_.remove(key);
+    operations_.push_back({action::remove, std::string(key), {}, 0, {}});
     return *this;
   }
   /// Adds an operation that deletes all keys that start with `prefix`. The commit fails with errc::limit if the
   /// transaction's remove_all() operations match more than 10,000 keys in total.
   kv_transaction& remove_all(std::string_view prefix) {
-    keys_.remove_all(prefix);
+    operations_.push_back({action::remove_all, std::string(prefix), {}, 0, {}});
     return *this;
   }
   /// Adds an item to a queue, like queue::add(). An item whose idempotency key is in use adds no entry, and the rest of
   /// the transaction is still applied.
-  [[gnu::visibility("default")]] kv_transaction& add_to_queue(std::string_view queue_name, queue_item item,
-                                                              const add_options& options = {});
+  kv_transaction& add_to_queue(std::string_view queue_name, queue_item item, const add_options& options = {}) {
+    entries_.push_back({std::string(queue_name), std::move(item), options});
+    return *this;
+  }
   /// Appends an entry to a journal, like journal::append(). Instead of append_options, use the transaction's own
   /// conditions: only_with() for a lock, and if_revision() to make a retry safe.
   kv_transaction& append_to_journal(std::string_view journal_name, journal_item item) {
@@ -160,14 +155,23 @@ class kv_transaction {
     return *this;
   }
 
-#include "coterie/legacy/kv_transaction.ipp"
-
  private:
-  friend struct detail::kv_steps;
+  friend struct detail::kv_commit;
+  enum class action { put, add, touch, remove, remove_all };
+  struct revision_condition {
+    std::string key;
+    std::uint64_t revision;
+  };
+  struct key_operation {
+    action what;
+    std::string key, value;
+    std::int64_t amount;
+    ms ttl;
+  };
   struct queue_addition {
     std::string queue_name;
     queue_item item;
-    enqueue_options options;
+    add_options options;
   };
   struct journal_addition {
     std::string journal_name, type, message;
@@ -177,7 +181,9 @@ class kv_transaction {
     std::uint64_t id, fence;
     std::optional<std::string> result;  // Set if the transaction completes the entry.
   };
-  kv_step keys_;
+  std::vector<revision_condition> conditions_;
+  std::optional<held_lock> lock_;
+  std::vector<key_operation> operations_;
   std::vector<queue_addition> entries_;
   std::vector<journal_addition> appends_;
   std::vector<delivery_condition> deliveries_;
@@ -240,15 +246,11 @@ class [[gnu::visibility("default")]] kv_store {
   }
   /// Sets the key's value, makes it expire after `ttl`, and returns the new revision. A later put() of the key removes
   /// the TTL. Fails with errc::bad_argument unless `ttl` is between 1 ms and ten years.
-  std::uint64_t put_with_ttl(std::string_view key, std::string_view value, ms ttl, const kv_options& how = {}) {
-    return put_for(key, value, ttl, how);
-  }
+  std::uint64_t put_with_ttl(std::string_view key, std::string_view value, ms ttl, const kv_options& how = {});
   std::uint64_t put_with_ttl(std::string_view key, std::string_view value, ms ttl, const kv_options& how,
-                             std::error_code& ec) {
-    return put_for(key, value, ttl, how, ec);
-  }
+                             std::error_code&);
   std::uint64_t put_with_ttl(std::string_view key, std::string_view value, ms ttl, std::error_code & ec) {
-    return put_for(key, value, ttl, {}, ec);
+    return put_with_ttl(key, value, ttl, {}, ec);
   }
   /// Makes the key expire `ttl` from now, or never if `ttl` is 0. The revision does not change, and watches are not
   /// notified. Returns false if the key does not exist.
@@ -318,9 +320,7 @@ class [[gnu::visibility("default")]] kv_store {
   async_call<std::optional<ms>> async_time_left(std::string_view key) const;
   async_call<std::uint64_t> async_put(std::string_view key, std::string_view value, const kv_options& how = {});
   async_call<std::uint64_t> async_put_with_ttl(std::string_view key, std::string_view value, ms ttl,
-                                               const kv_options& how = {}) {
-    return async_put_for(key, value, ttl, how);
-  }
+                                               const kv_options& how = {});
   async_call<bool> async_touch(std::string_view key, ms ttl);
   async_call<std::int64_t> async_add(std::string_view key, std::int64_t amount, ms ttl = {});
   async_call<std::optional<std::uint64_t>> async_compare_and_set(std::string_view key, std::uint64_t revision,
@@ -417,8 +417,6 @@ class [[gnu::visibility("default")]] kv_store {
     return async_add(key, amount, ttl.rounded);
   }
 
-#include "coterie/legacy/kv_store.ipp"
-
  private:
   friend struct detail::maker;
   explicit kv_store(std::shared_ptr<detail::node_core>) noexcept;
@@ -426,5 +424,3 @@ class [[gnu::visibility("default")]] kv_store {
 };
 
 }  // namespace coterie
-
-COTERIE_END_LEGACY_USE

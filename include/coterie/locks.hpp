@@ -13,9 +13,6 @@
 
 #include "coterie/async.hpp"
 #include "coterie/common.hpp"
-#include "coterie/legacy/deprecation.h"
-
-COTERIE_BEGIN_LEGACY_USE
 
 namespace coterie {
 
@@ -385,8 +382,6 @@ class [[gnu::visibility("default")]] lock_service {
     return async_stale_list(max_age.rounded);
   }
 
-#include "coterie/legacy/lock_service.ipp"
-
  private:
   friend struct detail::maker;
   explicit lock_service(std::shared_ptr<detail::lock_core>) noexcept;
@@ -394,5 +389,3 @@ class [[gnu::visibility("default")]] lock_service {
 };
 
 }  // namespace coterie
-
-COTERIE_END_LEGACY_USE

@@ -8,9 +8,6 @@
 #include <vector>
 
 #include "coterie/common.hpp"
-#include "coterie/legacy/deprecation.h"
-
-COTERIE_BEGIN_LEGACY_USE
 
 namespace coterie {
 
@@ -51,10 +48,9 @@ struct member {
   /// The node id, as 32 hexadecimal digits. It is stored in the node's data directory and survives restarts.
   std::string id;
   std::string address;  ///< The member's address, as HOST:PORT.
-  /// One of "alive", "suspect", "stopping", "unreachable", "failed" and "left".
-  COTERIE_DEPRECATED("use typed_state()") std::string state;
-  /// The member's consensus role: "voter", "standby" or "observer". Empty while the local node has no replicated log.
-  COTERIE_DEPRECATED("use typed_role()") std::string role;
+  // Only typed_state() and typed_role() read these two. They are public so that the struct remains an aggregate.
+  member_state state_ = member_state::unknown;
+  member_role role_ = member_role::none;
   std::string version;
   wall_time since;               ///< When the member entered its current state.
   std::optional<double> rtt_ms;  ///< The round-trip time to the member in milliseconds, if known.
@@ -63,9 +59,9 @@ struct member {
   bool passive = false;  ///< True if the member is passive: it acquires no locks and runs no jobs or queue handlers.
 
   /// Returns the member's state.
-  [[gnu::visibility("default")]] member_state typed_state() const noexcept;
+  member_state typed_state() const noexcept { return state_; }
   /// Returns the member's role in consensus.
-  [[gnu::visibility("default")]] member_role typed_role() const noexcept;
+  member_role typed_role() const noexcept { return role_; }
 };
 
 /// The type of a member_event. Later versions may add kinds; treat an unknown one like `updated`.
@@ -92,5 +88,3 @@ struct member_event {
 };
 
 }  // namespace coterie
-
-COTERIE_END_LEGACY_USE

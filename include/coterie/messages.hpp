@@ -11,9 +11,6 @@
 
 #include "coterie/async.hpp"
 #include "coterie/common.hpp"
-#include "coterie/legacy/deprecation.h"
-
-COTERIE_BEGIN_LEGACY_USE
 
 namespace coterie {
 
@@ -145,8 +142,6 @@ class [[gnu::visibility("default")]] messenger {
     return ask_all(channel, body, timeout.rounded, ec);
   }
 
-#include "coterie/legacy/messenger.ipp"
-
  private:
   friend struct detail::maker;
   explicit messenger(std::shared_ptr<detail::node_core>) noexcept;
@@ -154,5 +149,3 @@ class [[gnu::visibility("default")]] messenger {
 };
 
 }  // namespace coterie
-
-COTERIE_END_LEGACY_USE

@@ -1,7 +1,6 @@
 // An embedded cluster node, which is the entry point to all services. See docs/how-to/embedding.md.
 #pragma once
 
-#include <concepts>
 #include <filesystem>
 #include <functional>
 #include <map>
@@ -19,15 +18,11 @@
 #include "coterie/jobs.hpp"
 #include "coterie/journal.hpp"
 #include "coterie/kv.hpp"
-#include "coterie/legacy/deprecation.h"
-#include "coterie/legacy/node_options.hpp"  // IWYU pragma: export
 #include "coterie/locks.hpp"
 #include "coterie/membership.hpp"
 #include "coterie/messages.hpp"
 #include "coterie/node_settings.hpp"
 #include "coterie/queue.hpp"
-
-COTERIE_BEGIN_LEGACY_USE
 
 namespace coterie {
 
@@ -86,17 +81,13 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   ///
   /// The node's threads run your callbacks with the signal mask that the calling thread has now, except that they never
   /// block a synchronous signal such as SIGSEGV. Block the signals that you wait for before this call.
-  static node start(const std::same_as<node_settings> auto& settings) { return start_with(settings, nullptr); }
+  static node start(const node_settings&);
   /// Starts a node and reports errors in the error_code. After an error, the returned node may only be destroyed.
-  static node start(const std::same_as<node_settings> auto& settings, std::error_code& ec) {
-    return start_with(settings, &ec);
-  }
+  static node start(const node_settings&, std::error_code&);
   /// Validates the settings without starting a node or opening its data directory or ports. Invalid settings cause the
   /// same errors as in start().
-  static void check(const std::same_as<node_settings> auto& settings) { check_with(settings, nullptr); }
-  static void check(const std::same_as<node_settings> auto& settings, std::error_code& ec) {
-    check_with(settings, &ec);
-  }
+  static void check(const node_settings&);
+  static void check(const node_settings&, std::error_code&);
 
   node(node &&) noexcept;
   node& operator=(node&&) noexcept;
@@ -153,7 +144,7 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// Returns true if the application should accept user requests: the node has been activated and is not stopping.
   /// After passivate() is called, the result stays true until the drain delay has elapsed. A network partition
   /// does not change the result. Never blocks.
-  [[nodiscard("reject the request if this returns false")]] bool accepting_requests() const noexcept { return gate(); }
+  [[nodiscard("reject the request if this returns false")]] bool accepting_requests() const noexcept;
   /// Returns an executor that runs application tasks on a pool of up to 16 threads owned by the node. While
   /// accepting_requests() is false, submitting a task throws coterie::error with errc::passive or errc::closed.
   executor bound_executor() const;
@@ -233,7 +224,7 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   std::string address() const;
   /// Returns the absolute path of the node's data directory, or an empty path if it has none. Once a symbolic link in
   /// the configured path has been deleted or changed, it returns the real path.
-  std::filesystem::path data_directory() const { return local_home(); }
+  std::filesystem::path data_directory() const;
   /// Returns a subdirectory of the data directory, creating it if necessary. Fails with errc::not_found if the node has
   /// no data directory, with errc::unavailable if the subdirectory cannot be created, and with errc::closed if the node
   /// has stopped.
@@ -317,20 +308,11 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
     return async_passivate(drain.rounded, end);
   }
 
-#include "coterie/legacy/node.ipp"
-
  private:
   struct impl;
-  friend struct detail::maker;
-  // The public overloads for node_settings are templates, so that a braced list still means node_options. A null
-  // error_code makes these functions throw.
-  static node start_with(const node_settings&, std::error_code*);
-  static void check_with(const node_settings&, std::error_code*);
   explicit node(std::shared_ptr<detail::node_core>);
   explicit node(std::unique_ptr<impl>) noexcept;
   std::unique_ptr<impl> impl_;
 };
 
 }  // namespace coterie
-
-COTERIE_END_LEGACY_USE

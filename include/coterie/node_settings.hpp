@@ -15,7 +15,6 @@
 #include <vector>
 
 #include "coterie/common.hpp"
-#include "coterie/legacy/deprecation.h"
 #include "coterie/version.h"
 
 namespace coterie {
@@ -106,8 +105,6 @@ class [[gnu::visibility("default")]] node_settings {
 
   // ---- Overloads that round other durations (see coterie/chrono.hpp)
   node_settings& set(std::string_view name, detail::inexact_duration time) { return assign(name, time.rounded); }
-
-#include "coterie/legacy/node_settings.ipp"
 
  private:
   friend struct detail::settings_state;

@@ -16,10 +16,6 @@
 
 #include "coterie/async.hpp"
 #include "coterie/common.hpp"
-#include "coterie/legacy/deprecation.h"
-#include "coterie/legacy/enqueue_options.hpp"  // IWYU pragma: export
-
-COTERIE_BEGIN_LEGACY_USE
 
 namespace coterie {
 
@@ -269,8 +265,6 @@ struct [[nodiscard("return this result from the handler")]] work_result {
   /// Dead-letters the entry immediately, with the error message `why`. Use it for permanent failures that a retry
   /// cannot fix.
   static work_result reject(std::string why) { return {kind::refused, std::move(why), {}}; }
-
-#include "coterie/legacy/work_result.ipp"
 };
 
 /// A function that a queue handler calls to report its progress as a string of up to 255 bytes. The latest string
@@ -315,9 +309,8 @@ struct queue_worker_info {
 struct queue_info {
   queue_options options{};
   std::uint64_t length = 0;  ///< The total number of waiting entries, which are ready, blocked or delayed.
-  /// Aliases of ready(), blocked(), delayed(), active() and dead(), in that order.
-  COTERIE_DEPRECATED("use ready(), blocked(), delayed(), active() or dead()")
-  std::uint64_t due = 0, behind = 0, later = 0, taken = 0, aside = 0;
+  // Only the functions below read these counts. They are public so that the struct remains an aggregate.
+  std::uint64_t ready_ = 0, blocked_ = 0, delayed_ = 0, active_ = 0, dead_ = 0;
   std::uint64_t bytes = 0;   ///< The total size of the entries in bytes. The limit is queue_options::most_bytes.
   std::uint64_t places = 0;  ///< The total concurrency of the queue's workers on all nodes.
   ms oldest{0};              ///< How long the oldest ready or blocked entry has been waiting.
@@ -331,11 +324,11 @@ struct queue_info {
   std::vector<running_entry> here{};  ///< The entries that this node is processing.
 
   /// These return the number of entries in each entry_state.
-  std::uint64_t ready() const noexcept { return due; }
-  std::uint64_t blocked() const noexcept { return behind; }
-  std::uint64_t delayed() const noexcept { return later; }
-  std::uint64_t active() const noexcept { return taken; }
-  std::uint64_t dead() const noexcept { return aside; }
+  std::uint64_t ready() const noexcept { return ready_; }
+  std::uint64_t blocked() const noexcept { return blocked_; }
+  std::uint64_t delayed() const noexcept { return delayed_; }
+  std::uint64_t active() const noexcept { return active_; }
+  std::uint64_t dead() const noexcept { return dead_; }
 };
 
 /// The settings and statistics of a queue with its controls and workers, as returned by queue::details().
@@ -365,22 +358,15 @@ class [[gnu::visibility("default")]] queue {
   std::vector<std::uint64_t> add(std::span<const queue_item>);
   std::vector<std::uint64_t> add(std::span<const queue_item>, std::error_code&);
   /// Adds one or several items with add_options.
-  std::uint64_t add(const queue_item& item, const std::same_as<add_options> auto& options) {
-    return add_with(item, options, nullptr);
-  }
-  std::uint64_t add(const queue_item& item, const std::same_as<add_options> auto& options, std::error_code& ec) {
-    return add_with(item, options, &ec);
-  }
-  std::vector<std::uint64_t> add(std::span<const queue_item> items, const std::same_as<add_options> auto& options) {
-    return add_with(items, options, nullptr);
-  }
-  std::vector<std::uint64_t> add(std::span<const queue_item> items, const std::same_as<add_options> auto& options,
-                                 std::error_code& ec) {
-    return add_with(items, options, &ec);
-  }
+  std::uint64_t add(const queue_item&, const add_options&);
+  std::uint64_t add(const queue_item&, const add_options&, std::error_code&);
+  std::vector<std::uint64_t> add(std::span<const queue_item>, const add_options&);
+  std::vector<std::uint64_t> add(std::span<const queue_item>, const add_options&, std::error_code&);
   /// A braced list is not a batch. Pass a `std::vector<queue_item>` or an array.
-  void add(detail::pass_a_vector_of_items, auto&&...) = delete;
-  void add(detail::pass_a_vector_instead, auto&&...) = delete;
+  template <class Options = add_options>
+  void add(detail::pass_a_vector_of_items, Options&& = {}, auto&&...) = delete;
+  template <class Options = add_options>
+  void add(detail::pass_a_vector_instead, Options&& = {}, auto&&...) = delete;
   /// Adds an item as add() does, and also returns whether its idempotency key was already in use.
   added_entry add_if_absent(const queue_item&, const add_options& = {});
   added_entry add_if_absent(const queue_item&, const add_options&, std::error_code&);
@@ -415,12 +401,8 @@ class [[gnu::visibility("default")]] queue {
   std::uint64_t failure_streak(std::error_code&) const;
   /// Returns up to `max` dead-lettered entries with ids greater than `after`, sorted by id. If fewer than `max` entries
   /// are returned, this is the last page.
-  std::vector<queue_entry> dead_letters(std::uint64_t after = 0, std::size_t max = 100) const {
-    return aside(after, max);
-  }
-  std::vector<queue_entry> dead_letters(std::uint64_t after, std::size_t max, std::error_code & ec) const {
-    return aside(after, max, ec);
-  }
+  std::vector<queue_entry> dead_letters(std::uint64_t after = 0, std::size_t max = 100) const;
+  std::vector<queue_entry> dead_letters(std::uint64_t after, std::size_t max, std::error_code&) const;
   /// Removes a waiting or dead-lettered entry. Returns false if it does not exist. Fails with errc::held if a worker is
   /// processing it; use cancel() for such an entry.
   bool remove(std::uint64_t id);
@@ -503,18 +485,11 @@ class [[gnu::visibility("default")]] queue {
   // ---- Asynchronous forms of the functions above (see coterie/async.hpp)
   async_call<std::uint64_t> async_add(const queue_item& item);
   async_call<std::vector<std::uint64_t>> async_add(std::span<const queue_item> items);
-  async_call<std::uint64_t> async_add(const queue_item& item, const std::same_as<add_options> auto& options) {
-    return async_add_with(item, options);
-  }
-  async_call<std::vector<std::uint64_t>> async_add(std::span<const queue_item> items,
-                                                   const std::same_as<add_options> auto& options) {
-    return async_add_with(items, options);
-  }
+  async_call<std::uint64_t> async_add(const queue_item& item, const add_options& options);
+  async_call<std::vector<std::uint64_t>> async_add(std::span<const queue_item> items, const add_options& options);
   async_call<queue_details> async_details() const;
   async_call<std::uint64_t> async_failure_streak() const;
-  async_call<std::vector<queue_entry>> async_dead_letters(std::uint64_t after, std::size_t max) const {
-    return async_aside(after, max);
-  }
+  async_call<std::vector<queue_entry>> async_dead_letters(std::uint64_t after, std::size_t max) const;
   async_call<bool> async_remove(std::uint64_t id);
   async_call<bool> async_drop();
   async_call<void> async_pause();
@@ -544,14 +519,16 @@ class [[gnu::visibility("default")]] queue {
   auto async_add(std::span<const queue_item> items, detail::token_but<add_options> auto token) {
     return async_add(items)(std::move(token));
   }
-  auto async_add(const queue_item& item, const std::same_as<add_options> auto& options, auto token) {
+  auto async_add(const queue_item& item, const add_options& options, auto token) {
     return async_add(item, options)(std::move(token));
   }
-  auto async_add(std::span<const queue_item> items, const std::same_as<add_options> auto& options, auto token) {
+  auto async_add(std::span<const queue_item> items, const add_options& options, auto token) {
     return async_add(items, options)(std::move(token));
   }
-  void async_add(detail::pass_a_vector_of_items, auto&&...) = delete;
-  void async_add(detail::pass_a_vector_instead, auto&&...) = delete;
+  template <class Options = add_options>
+  void async_add(detail::pass_a_vector_of_items, Options&& = {}, auto&&...) = delete;
+  template <class Options = add_options>
+  void async_add(detail::pass_a_vector_instead, Options&& = {}, auto&&...) = delete;
   auto async_add_if_absent(const queue_item& item, const add_options& options, auto token) {
     return async_add_if_absent(item, options)(std::move(token));
   }
@@ -598,17 +575,9 @@ class [[gnu::visibility("default")]] queue {
     return async_wait(id, timeout.rounded);
   }
 
-#include "coterie/legacy/queue.ipp"
-
  private:
   friend struct detail::maker;
   explicit queue(std::shared_ptr<detail::node_core>, std::string name) noexcept;
-  // The public overloads for add_options are templates, so that a braced list still means enqueue_options. A null
-  // error_code makes these functions throw.
-  std::uint64_t add_with(const queue_item&, const add_options&, std::error_code*);
-  std::vector<std::uint64_t> add_with(std::span<const queue_item>, const add_options&, std::error_code*);
-  async_call<std::uint64_t> async_add_with(const queue_item&, const add_options&);
-  async_call<std::vector<std::uint64_t>> async_add_with(std::span<const queue_item>, const add_options&);
   subscription start_worker(delivery_handler, std::uint32_t concurrency, executor);
   subscription start_worker(delivery_handler, std::uint32_t concurrency, executor, std::error_code&);
   std::shared_ptr<detail::node_core> core_;
@@ -616,5 +585,3 @@ class [[gnu::visibility("default")]] queue {
 };
 
 }  // namespace coterie
-
-COTERIE_END_LEGACY_USE

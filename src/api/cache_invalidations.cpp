@@ -162,7 +162,7 @@ errand<void> until_invalidated(std::shared_ptr<node_core> node, wire::invalidate
           if (request.copy) request.copy->value.reset();
           n->calls.submit(std::move(request));
         }
-        return tl::unexpected(n->calls.as_headers_say(r.error()));
+        return tl::unexpected(r.error());
       });
 }
 

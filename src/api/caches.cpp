@@ -120,7 +120,7 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
   std::string subject() const { return fmt::format("cache '{}'", name); }
   std::function<void(const std::string&)> error_log() const { return node->host->error_log(subject()); }
 
-  value to_value(value_source s) const { return (factory != nullptr ? factory : s.fallback)(s.object); }
+  value to_value(value_source s) const { return factory(s.object); }
   static value to_value(value v) { return v; }
 
   cache_contents::options options() {
@@ -296,14 +296,14 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
     runtime::or_throw(tell(key, settings.synchronous, std::move(copy)));
     return true;
   }
-  void put(const std::string& key, auto source) {
-    change(key, std::move(source), [&](const value& v, const auto& may) {
+  void put(const std::string& key, value_source source) {
+    change(key, source, [&](const value& v, const auto& may) {
       contents.put(key, v, now(), may);
       return true;
     });
   }
-  bool put_if_absent(const std::string& key, auto source) {
-    return change(key, std::move(source),
+  bool put_if_absent(const std::string& key, value_source source) {
+    return change(key, source,
                   [&](const value& v, const auto& may) { return contents.put_if_absent(key, v, now(), may); });
   }
   std::optional<wire::cache_copy> clear() {
@@ -324,8 +324,8 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
   cache_types types;
   const cache_settings settings;
   terms_function terms_of;
-  const value_factory factory;  // It is null if the cache's creator was built with the headers of 1.0.0 or earlier.
-  std::shared_ptr<module_caches> modules;  // It is null unless this is a local cache of a single value.
+  const value_factory factory;
+  std::shared_ptr<module_caches> modules;  // It is null unless this is the cache of a coterie::config.
   const clock_reading now;
   const bool needs_contact = !settings.local && !settings.serve_unverified;  // others may invalidate what it has
   const cache_contents::span staleness = saturated(settings.max_staleness);
@@ -388,9 +388,7 @@ cache_core::value cache_core::peek(const std::string& key) const {
 cache_core::value cache_core::construct(value_source s) const { return impl_->to_value(s); }
 
 void cache_core::put(const std::string& key, value_source s) { impl_->put(key, s); }
-void cache_core::put(const std::string& key, value v) { impl_->put(key, std::move(v)); }
 bool cache_core::put_if_absent(const std::string& key, value_source s) { return impl_->put_if_absent(key, s); }
-bool cache_core::put_if_absent(const std::string& key, value v) { return impl_->put_if_absent(key, std::move(v)); }
 bool cache_core::replace_if(const std::string& key, const value& expected, value v) {
   return impl_->change(key, std::move(v), [&](const value& fresh, const auto& may) {
     return impl_->contents.replace_if(key, expected, fresh, impl_->now(), may);
@@ -419,14 +417,14 @@ void cache_core::remove_all() {
 }
 
 // A copy that is on its way may have the mark, and only a removal of everything is put in order with those.
-void cache_core::remove_marked(std::string_view mark) {
-  runtime::or_throw(machine::check_name("tag", mark));
+void cache_core::remove_tagged(std::string_view tag) {
+  runtime::or_throw(machine::check_name("tag", tag));
   auto& c = *impl_;
   if (c.copies) return remove_all();
   const cache_use use(c.gate);
   runtime::or_throw(c.usable({}));
   const wire::invalidate_cache request{c.name, {}, c.settings.synchronous, c.call.load().value,
-                                       {},     {}, std::string(mark)};
+                                       {},     {}, std::string(tag)};
   c.contents.remove_marked(request.mark);
   if (!c.settings.local) runtime::or_throw(c.tell(request));
 }
@@ -461,7 +459,7 @@ errand<void> remove_with_lock(const std::shared_ptr<cache_core::impl>& i, const 
   return reading<void>(wire::invalidate_cache{i->name, key, true, i->call.load().value, std::move(copy),
                                               machine::lock_guard{by.name, by.fence}},
                        [i, key, then](const result<wire::done>& r) -> result<void> {
-                         if (!r) return tl::unexpected(i->node->calls.as_headers_say(r.error()));
+                         if (!r) return tl::unexpected(r.error());
                          ++i->invalidations_out;
                          then(*i, key);
                          return {};
@@ -612,10 +610,6 @@ struct cache_manager::impl {
     } else if (unbounded) {  // for the warning
       node->calls.submit(wire::register_cache{.cache = c->name, .unbounded = true, .local = true});
     }
-    if (s.local && c->types.one_key) {  // The headers of 1.0.0 and earlier open the cache of a config in this way.
-      c->modules = modules;
-      modules->add(c->name, c);
-    }
     caches.emplace(c->name, c);
     if (expires) c->threads.cleaner->post([c] { c->drop_expired(); });
     return c;
@@ -699,13 +693,6 @@ struct cache_manager::impl {
 
 cache_manager::cache_manager(std::shared_ptr<impl> i) noexcept : impl_(std::move(i)) {}
 
-detail::cache_core cache_manager::open(std::string_view name, detail::cache_types types, const cache_settings& s) {
-  return open(name, std::move(types), s, {});
-}
-detail::cache_core cache_manager::open(std::string_view name, detail::cache_types types, const cache_settings& s,
-                                       detail::terms_function terms) {
-  return open(name, std::move(types), s, std::move(terms), nullptr);
-}
 detail::cache_core cache_manager::open(std::string_view name, detail::cache_types types, const cache_settings& s,
                                        detail::terms_function terms, detail::value_factory factory) {
   return detail::cache_core(runtime::or_throw(impl_->open(name, std::move(types), s, std::move(terms), factory)));
@@ -723,7 +710,7 @@ bool cache_manager::remove(std::string_view name, std::error_code& ec) {
 
 void cache_manager::flush_all() {
   auto all = impl_->all();
-  for (auto& c : impl_->modules->of_modules()) all.push_back(std::move(c));
+  for (auto& c : impl_->modules->all()) all.push_back(std::move(c));
   for (const auto& c : all)
     if (const runtime::callback_gate::pass use(c->gate); use && c->settings.flushable) c->contents.clear();
 }

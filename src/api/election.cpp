@@ -153,7 +153,7 @@ class leader_watch : public std::enable_shared_from_this<leader_watch> {
 election::election(std::shared_ptr<detail::lock_core> locks, std::string name) noexcept
     : locks_(std::move(locks)), name_(std::move(name)) {}
 
-subscription election::stand(term f, std::string label) {
+subscription election::campaign(term f, std::string label) {
   if (!label.empty()) runtime::or_throw(machine::check_name("label", label));
   auto c = std::make_shared<candidate>(locks_, name_, std::move(label), std::move(f));
   runtime::or_throw(c->begin());

@@ -258,7 +258,7 @@ result<subscription> add_runner(job_core& c, std::string_view key, job_service::
   return add_runner(c, key, std::move(run), std::move(e), false);
 }
 
-result<wire::add_job> job_to_add(job_core& c, std::string_view id, const job_config& config, const job_terms& terms,
+result<wire::add_job> job_to_add(job_core& c, std::string_view id, const job_config& config, const job_options& terms,
                                  if_exists how) {
   wire::add_job add;
   add.job.id = id;
@@ -277,7 +277,7 @@ result<wire::add_job> job_to_add(job_core& c, std::string_view id, const job_con
   return add;
 }
 
-errand<bool> add_named(job_core& c, std::string_view id, const job_config& config, const job_terms& terms,
+errand<bool> add_named(job_core& c, std::string_view id, const job_config& config, const job_options& terms,
                        if_exists how) {
   if (auto ok = machine::check_name("job", id); !ok) return tl::unexpected(ok.error());
   auto add = job_to_add(c, id, config, terms, how);
@@ -293,7 +293,7 @@ errand<bool> add_named(job_core& c, std::string_view id, const job_config& confi
       });
 }
 
-errand<std::string> add_generated(job_core& c, const job_config& config, const job_terms& terms) {
+errand<std::string> add_generated(job_core& c, const job_config& config, const job_options& terms) {
   auto add = job_to_add(c, {}, config, terms, if_exists::keep);
   if (!add) return tl::unexpected(add.error());
   return asking<std::string>(std::move(*add), [](wire::job_added a) { return std::move(a.id); });
@@ -306,7 +306,7 @@ errand<std::optional<wall_time>> success_of(std::string_view id) {
   });
 }
 
-result<void> set_places(job_core& c, std::size_t n) {
+result<void> set_concurrency(job_core& c, std::size_t n) {
   const auto places = static_cast<std::uint32_t>(std::min<std::size_t>(n, std::numeric_limits<std::uint32_t>::max()));
   if (const auto ok = c.node->calls.ask(wire::set_places{places}); !ok) return tl::unexpected(ok.error());
   c.node->runs(false).limit(n);
@@ -419,30 +419,32 @@ subscription job_service::register_runner(std::string_view key, runner f, execut
   return or_code(detail::add_runner(*core_, key, std::move(f), std::move(e)), ec);
 }
 bool job_service::schedule_job(std::string_view id, const job_config& c, if_exists how) {
-  return schedule_job(id, c, job_terms(), how);
+  return schedule_job(id, c, job_options(), how);
 }
 bool job_service::schedule_job(std::string_view id, const job_config& c, if_exists how, std::error_code& ec) {
-  return schedule_job(id, c, job_terms(), how, ec);
+  return schedule_job(id, c, job_options(), how, ec);
 }
-bool job_service::schedule_job(std::string_view id, const job_config& c, const job_terms& t, if_exists how) {
+bool job_service::schedule_job(std::string_view id, const job_config& c, const job_options& t, if_exists how) {
   return or_throw(core_->node->calls.wait_for(detail::add_named(*core_, id, c, t, how)));
 }
-bool job_service::schedule_job(std::string_view id, const job_config& c, const job_terms& t, if_exists how,
+bool job_service::schedule_job(std::string_view id, const job_config& c, const job_options& t, if_exists how,
                                std::error_code& ec) {
   return or_code(core_->node->calls.wait_for(detail::add_named(*core_, id, c, t, how)), ec);
 }
-std::string job_service::schedule_job(const job_config& c) { return schedule_job(c, job_terms()); }
+std::string job_service::schedule_job(const job_config& c) { return schedule_job(c, job_options()); }
 std::string job_service::schedule_job(const job_config& c, std::error_code& ec) {
-  return schedule_job(c, job_terms(), ec);
+  return schedule_job(c, job_options(), ec);
 }
-std::string job_service::schedule_job(const job_config& c, const job_terms& t) {
+std::string job_service::schedule_job(const job_config& c, const job_options& t) {
   return or_throw(core_->node->calls.wait_for(detail::add_generated(*core_, c, t)));
 }
-std::string job_service::schedule_job(const job_config& c, const job_terms& t, std::error_code& ec) {
+std::string job_service::schedule_job(const job_config& c, const job_options& t, std::error_code& ec) {
   return or_code(core_->node->calls.wait_for(detail::add_generated(*core_, c, t)), ec);
 }
-void job_service::set_places(std::size_t n) { or_throw(detail::set_places(*core_, n)); }
-void job_service::set_places(std::size_t n, std::error_code& ec) { or_code(detail::set_places(*core_, n), ec); }
+void job_service::set_concurrency(std::size_t n) { or_throw(detail::set_concurrency(*core_, n)); }
+void job_service::set_concurrency(std::size_t n, std::error_code& ec) {
+  or_code(detail::set_concurrency(*core_, n), ec);
+}
 bool job_service::unschedule(std::string_view id) {
   return or_throw(core_->node->calls.wait_for(detail::remove_job(id)));
 }
@@ -525,11 +527,11 @@ stale<std::vector<run_details>> job_service::stale_history(std::string_view id, 
 async_call<bool> job_service::async_schedule_job(std::string_view id, const job_config& config, if_exists how) {
   return not_waiting(core_->node, detail::add_named(*core_, id, config, {}, how));
 }
-async_call<bool> job_service::async_schedule_job(std::string_view id, const job_config& config, const job_terms& terms,
-                                                 if_exists how) {
+async_call<bool> job_service::async_schedule_job(std::string_view id, const job_config& config,
+                                                 const job_options& terms, if_exists how) {
   return not_waiting(core_->node, detail::add_named(*core_, id, config, terms, how));
 }
-async_call<std::string> job_service::async_schedule_job(const job_config& config, const job_terms& terms) {
+async_call<std::string> job_service::async_schedule_job(const job_config& config, const job_options& terms) {
   return not_waiting(core_->node, detail::add_generated(*core_, config, terms));
 }
 async_call<bool> job_service::async_unschedule(std::string_view id) {

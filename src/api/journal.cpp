@@ -46,23 +46,11 @@ errand<T> append(wire::append_journal what, Make make) {
   return detail::asking<T>(std::move(what), [make](wire::appended a) { return make(std::move(a.ids)); });
 }
 
-errand<std::uint64_t> append_one(const std::string& journal, std::string_view type, std::string_view message,
-                                 std::string_view key, std::optional<machine::lock_guard> guard = {}) {
-  wire::append_journal what{journal, std::string(key), {}, std::move(guard)};
-  what.items.push_back({std::string(type), std::string(message)});  // An initializer list would copy the message.
-  return append<std::uint64_t>(std::move(what), [](const std::vector<std::uint64_t>& ids) { return ids.at(0); });
-}
-
-errand<std::vector<std::uint64_t>> append_all(const std::string& name, journal::items items, std::string_view key) {
-  std::vector<machine::journal_item> list;
-  for (const auto& [type, message] : items) list.push_back({type, message});
-  return append<std::vector<std::uint64_t>>({name, std::string(key), std::move(list), {}},
-                                            [](std::vector<std::uint64_t> ids) { return ids; });
-}
-
 errand<std::uint64_t> append_item(const std::string& name, const journal_item& item, const append_options& options) {
-  const auto how = detail::append_options_state::of(options);
-  return append_one(name, item.type, item.message, how.key, how.guard);
+  auto how = detail::append_options_state::of(options);
+  wire::append_journal what{name, std::move(how.key), {}, std::move(how.guard)};
+  what.items.push_back({item.type, item.message});  // An initializer list would copy the message.
+  return append<std::uint64_t>(std::move(what), [](const std::vector<std::uint64_t>& ids) { return ids.at(0); });
 }
 
 errand<std::vector<std::uint64_t>> append_items(const std::string& name, std::span<const journal_item> items,
@@ -387,29 +375,6 @@ std::vector<std::uint64_t> journal::append(std::span<const journal_item> list, c
   return or_code(core_->calls.wait_for(append_items(name_, list, options)), ec);
 }
 
-std::uint64_t journal::enqueue(std::string_view type, std::string_view message, std::string_view key) {
-  return or_throw(core_->calls.wait_for(append_one(name_, type, message, key)));
-}
-std::uint64_t journal::enqueue(std::string_view type, std::string_view message, std::string_view key,
-                               std::error_code& ec) {
-  return or_code(core_->calls.wait_for(append_one(name_, type, message, key)), ec);
-}
-std::uint64_t journal::enqueue(const held_lock& by, std::string_view type, std::string_view message,
-                               std::string_view key) {
-  return or_throw(core_->calls.wait_for(append_one(name_, type, message, key, machine::lock_guard{by.name, by.fence})));
-}
-std::uint64_t journal::enqueue(const held_lock& by, std::string_view type, std::string_view message,
-                               std::string_view key, std::error_code& ec) {
-  return or_code(core_->calls.wait_for(append_one(name_, type, message, key, machine::lock_guard{by.name, by.fence})),
-                 ec);
-}
-std::vector<std::uint64_t> journal::enqueue(items list, std::string_view key) {
-  return or_throw(core_->calls.wait_for(append_all(name_, list, key)));
-}
-std::vector<std::uint64_t> journal::enqueue(items list, std::string_view key, std::error_code& ec) {
-  return or_code(core_->calls.wait_for(append_all(name_, list, key)), ec);
-}
-
 std::size_t journal::process(std::size_t max, const handler& f) {
   return or_throw(coterie::process(*core_, {name_, consumer_}, max, f));
 }
@@ -446,14 +411,16 @@ void journal::reset() { or_throw(core_->calls.wait_for(detail::ordering(wire::re
 void journal::reset(std::error_code& ec) {
   or_code(core_->calls.wait_for(detail::ordering(wire::reset_journal{name_, consumer_})), ec);
 }
-void journal::keep(ms retention) {
+void journal::set_retention(any_duration retention) {
   or_throw(core_->calls.wait_for(detail::ordering(wire::keep_journal{name_, retention})));
 }
-void journal::keep(ms retention, std::error_code& ec) {
+void journal::set_retention(any_duration retention, std::error_code& ec) {
   or_code(core_->calls.wait_for(detail::ordering(wire::keep_journal{name_, retention})), ec);
 }
-void journal::allow(std::size_t characters) { or_throw(core_->calls.wait_for(set_allowed(name_, characters))); }
-void journal::allow(std::size_t characters, std::error_code& ec) {
+void journal::set_max_message_length(std::size_t characters) {
+  or_throw(core_->calls.wait_for(set_allowed(name_, characters)));
+}
+void journal::set_max_message_length(std::size_t characters, std::error_code& ec) {
   or_code(core_->calls.wait_for(set_allowed(name_, characters)), ec);
 }
 bool journal::wait_visible(ms timeout) { return or_throw(core_->calls.wait_for(is_visible(timeout))); }
@@ -518,17 +485,6 @@ async_call<std::vector<std::uint64_t>> journal::async_append(std::span<const jou
                                                              const append_options& options) {
   return not_waiting(core_, append_items(name_, list, options));
 }
-async_call<std::uint64_t> journal::async_enqueue(std::string_view type, std::string_view message,
-                                                 std::string_view key) {
-  return not_waiting(core_, append_one(name_, type, message, key));
-}
-async_call<std::vector<std::uint64_t>> journal::async_enqueue_all(items list, std::string_view key) {
-  return not_waiting(core_, append_all(name_, list, key));
-}
-async_call<std::uint64_t> journal::async_enqueue(const held_lock& by, std::string_view type, std::string_view message,
-                                                 std::string_view key) {
-  return not_waiting(core_, append_one(name_, type, message, key, machine::lock_guard{by.name, by.fence}));
-}
 async_call<journal_batch> journal::async_take(std::size_t max) { return take_batch(core_, {name_, consumer_}, max); }
 async_call<std::vector<journal_entry>> journal::async_peek(std::size_t max) const {
   return not_waiting(core_, peek_at({name_, consumer_}, max));
@@ -551,10 +507,10 @@ async_call<void> journal::async_reset() {
 async_call<bool> journal::async_wait_visible(ms timeout) {
   return not_waiting(core_, is_visible(timeout, errc::no_quorum));
 }
-async_call<void> journal::async_keep(ms retention) {
+async_call<void> journal::async_set_retention(any_duration retention) {
   return not_waiting(core_, detail::ordering(wire::keep_journal{name_, retention}));
 }
-async_call<void> journal::async_allow(std::size_t characters) {
+async_call<void> journal::async_set_max_message_length(std::size_t characters) {
   return not_waiting(core_, set_allowed(name_, characters));
 }
 async_call<std::vector<std::string>> journal::async_consumers() const {

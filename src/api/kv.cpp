@@ -54,29 +54,26 @@ errand<kv_list> values_of(std::string_view prefix) {
 }
 
 template <class T, class Make>
-errand<T> change_one(const node_core& n, std::string_view key, std::optional<std::string> value,
-                     std::optional<std::uint64_t> expected, const kv_options& o, Make make) {
-  if (value && value->size() > machine::memory_value_bytes && n.calls.with_old_headers())  // which say so
-    return fail(errc::limit, fmt::format("the value has {} bytes, at most {} are allowed", value->size(),
-                                         machine::memory_value_bytes));
+errand<T> change_one(std::string_view key, std::optional<std::string> value, std::optional<std::uint64_t> expected,
+                     const kv_options& o, Make make) {
   return asking<T>(
       wire::set_kv{{std::string(key), std::move(value), o.ends_with_node, expected, guard_of(o.only_with)}}, make);
 }
 
-errand<std::uint64_t> put_value(const node_core& n, std::string_view key, std::string_view value, const kv_options& o) {
-  return change_one<std::uint64_t>(n, key, std::string(value), {}, o, [](wire::kv_set s) { return s.revision; });
+errand<std::uint64_t> put_value(std::string_view key, std::string_view value, const kv_options& o) {
+  return change_one<std::uint64_t>(key, std::string(value), {}, o, [](wire::kv_set s) { return s.revision; });
 }
 
-errand<std::optional<std::uint64_t>> compare_and_put(const node_core& n, std::string_view key, std::uint64_t revision,
+errand<std::optional<std::uint64_t>> compare_and_put(std::string_view key, std::uint64_t revision,
                                                      std::string_view value, const kv_options& o) {
-  return change_one<std::optional<std::uint64_t>>(n, key, std::string(value), revision, o, [](wire::kv_set s) {
+  return change_one<std::optional<std::uint64_t>>(key, std::string(value), revision, o, [](wire::kv_set s) {
     return s.changed ? std::optional(s.revision) : std::nullopt;
   });
 }
 
-errand<bool> remove_value(const node_core& n, std::string_view key, std::optional<std::uint64_t> expected,
+errand<bool> remove_value(std::string_view key, std::optional<std::uint64_t> expected,
                           const std::optional<held_lock>& only_with) {
-  return change_one<bool>(n, key, std::nullopt, expected, {.only_with = only_with},
+  return change_one<bool>(key, std::nullopt, expected, {.only_with = only_with},
                           [](wire::kv_set s) { return s.changed; });
 }
 
@@ -210,39 +207,19 @@ subscription begin_watch(const std::shared_ptr<node_core>& n, wire::watch_kv w, 
 
 }  // namespace
 
-struct detail::kv_steps {
-  static machine::kv_action action_of(kv_step::action a) {
+/// Converts a transaction into its request.
+struct detail::kv_commit {
+  static machine::kv_action action_of(kv_transaction::action a) {
     using machine::kv_action;
     constexpr std::array actions{kv_action::put, kv_action::add, kv_action::touch, kv_action::remove,
                                  kv_action::remove_all};
     return actions.at(static_cast<std::size_t>(a));
   }
-  /// The layout of kv_transaction is released, and has no room for an entry's attempts and time. They therefore travel
-  /// among the operations on keys, with an action that no released header produces. Its key is the entry's position.
-  static void add_to_queue(kv_transaction& txn, std::string_view name, queue_item item,
-                           const add_options_state& options) {
-    const auto position = txn.entries_.size();
-    // The engine takes the time 0 for none.
-    const auto time = options.not_before ? std::max(options.not_before->time_since_epoch(), ms(1)) : ms(0);
-    txn.entries_.push_back({std::string(name), std::move(item), static_cast<const enqueue_options&>(options)});
-    txn.keys_.with({kv_step::action::queue_options, std::to_string(position), {}, options.attempts, time});
-  }
-  /// `make` receives the response if the transaction was applied.
-  template <class T, class Make>
-  static errand<std::optional<T>> submit(const kv_transaction& txn, Make make) {
-    const auto& step = txn.keys_;
-    wire::step_kv s{{{}, {}, guard_of(step.lock_)}};
-    for (const auto& c : step.conditions_) s.step.conditions.push_back({c.key, c.revision});
+  static errand<std::optional<transaction_result>> of(const kv_transaction& txn) {
+    wire::step_kv s{{{}, {}, guard_of(txn.lock_)}};
+    for (const auto& c : txn.conditions_) s.step.conditions.push_back({c.key, c.revision});
+    for (const auto& o : txn.operations_) s.step.ops.push_back({action_of(o.what), o.key, o.value, o.amount, o.ttl});
     for (const auto& e : txn.entries_) s.step.entries.push_back({e.queue_name, to_machine(e.item, e.options)});
-    for (const auto& c : step.changes_) {
-      if (c.what != kv_step::action::queue_options) {
-        s.step.ops.push_back({action_of(c.what), c.key, c.value, c.amount, c.lasts});
-        continue;
-      }
-      auto& item = s.step.entries.at(std::stoul(c.key)).item;
-      item.attempts = static_cast<std::uint32_t>(c.amount);
-      if (c.lasts != ms(0)) item.not_before = wall_time(c.lasts);
-    }
     for (const auto& a : txn.appends_) s.step.appends.push_back({a.journal_name, a.type, a.message});
     auto& guard = s.step.delivery;
     for (const auto& d : txn.deliveries_) {
@@ -251,18 +228,13 @@ struct detail::kv_steps {
                     "the transaction refers to more than one delivery: use one transaction for each");
       if (!guard || d.result) guard = {d.queue_name, d.id, d.fence, d.result.has_value(), d.result.value_or("")};
     }
-    return asking<std::optional<T>>(
-        std::move(s), [make](const wire::kv_stepped& x) { return x.done ? std::optional(make(x)) : std::nullopt; });
-  }
-  static errand<std::optional<std::uint64_t>> take(const kv_step& step) {
-    return submit<std::uint64_t>(step, [](const wire::kv_stepped& x) { return x.revision; });
-  }
-  static errand<std::optional<transaction_result>> commit(const kv_transaction& txn) {
-    return submit<transaction_result>(txn, [entries = txn.entries_.size()](const wire::kv_stepped& x) {
-      transaction_result r{x.revision};
-      for (const auto id : x.ids) (r.enqueued.size() < entries ? r.enqueued : r.appended).push_back(id);
-      return r;
-    });
+    return asking<std::optional<transaction_result>>(
+        std::move(s), [entries = txn.entries_.size()](const wire::kv_stepped& x) -> std::optional<transaction_result> {
+          if (!x.done) return std::nullopt;
+          transaction_result r{x.revision};
+          for (const auto id : x.ids) (r.enqueued.size() < entries ? r.enqueued : r.appended).push_back(id);
+          return r;
+        });
   }
 };
 
@@ -300,8 +272,14 @@ class detail::kv_reader : public std::enable_shared_from_this<kv_reader> {
   bool is_over_ = false;
 };
 
-kv_transaction& kv_transaction::add_to_queue(std::string_view queue_name, queue_item item, const add_options& options) {
-  detail::kv_steps::add_to_queue(*this, queue_name, std::move(item), detail::add_options_state::of(options));
+kv_transaction& kv_transaction::only_with(held_lock lock) {
+  if (lock_ && (lock_->name != lock.name || lock_->fence != lock.fence))
+    runtime::raise(
+        {errc::bad_argument,
+         fmt::format("the transaction already depends on the lock '{}' with fencing token {}, and cannot also "
+                     "depend on '{}' with token {}: protect its keys with one lock, or use if_revision()",
+                     lock_->name, lock_->fence, lock.name, lock.fence)});
+  lock_ = std::move(lock);
   return *this;
 }
 
@@ -337,39 +315,39 @@ std::optional<ms> kv_store::time_left(std::string_view key, std::error_code& ec)
 }
 
 std::uint64_t kv_store::put(std::string_view key, std::string_view value, const kv_options& o) {
-  return or_throw(core_->calls.wait_for(put_value(*core_, key, value, o)));
+  return or_throw(core_->calls.wait_for(put_value(key, value, o)));
 }
 std::uint64_t kv_store::put(std::string_view key, std::string_view value, const kv_options& o, std::error_code& ec) {
-  return or_code(core_->calls.wait_for(put_value(*core_, key, value, o)), ec);
+  return or_code(core_->calls.wait_for(put_value(key, value, o)), ec);
 }
 std::optional<std::uint64_t> kv_store::compare_and_set(std::string_view key, std::uint64_t revision,
                                                        std::string_view value, const kv_options& o) {
-  return or_throw(core_->calls.wait_for(compare_and_put(*core_, key, revision, value, o)));
+  return or_throw(core_->calls.wait_for(compare_and_put(key, revision, value, o)));
 }
 std::optional<std::uint64_t> kv_store::compare_and_set(std::string_view key, std::uint64_t revision,
                                                        std::string_view value, const kv_options& o,
                                                        std::error_code& ec) {
-  return or_code(core_->calls.wait_for(compare_and_put(*core_, key, revision, value, o)), ec);
+  return or_code(core_->calls.wait_for(compare_and_put(key, revision, value, o)), ec);
 }
 bool kv_store::remove(std::string_view key, const std::optional<held_lock>& only_with) {
-  return or_throw(core_->calls.wait_for(remove_value(*core_, key, {}, only_with)));
+  return or_throw(core_->calls.wait_for(remove_value(key, {}, only_with)));
 }
 bool kv_store::remove(std::string_view key, const std::optional<held_lock>& only_with, std::error_code& ec) {
-  return or_code(core_->calls.wait_for(remove_value(*core_, key, {}, only_with)), ec);
+  return or_code(core_->calls.wait_for(remove_value(key, {}, only_with)), ec);
 }
 bool kv_store::compare_and_remove(std::string_view key, std::uint64_t revision,
                                   const std::optional<held_lock>& only_with) {
-  return or_throw(core_->calls.wait_for(remove_value(*core_, key, revision, only_with)));
+  return or_throw(core_->calls.wait_for(remove_value(key, revision, only_with)));
 }
 bool kv_store::compare_and_remove(std::string_view key, std::uint64_t revision,
                                   const std::optional<held_lock>& only_with, std::error_code& ec) {
-  return or_code(core_->calls.wait_for(remove_value(*core_, key, revision, only_with)), ec);
+  return or_code(core_->calls.wait_for(remove_value(key, revision, only_with)), ec);
 }
-std::uint64_t kv_store::put_for(std::string_view key, std::string_view value, ms lasts, const kv_options& o) {
+std::uint64_t kv_store::put_with_ttl(std::string_view key, std::string_view value, ms lasts, const kv_options& o) {
   return or_throw(core_->calls.wait_for(put_with_end(key, value, lasts, o)));
 }
-std::uint64_t kv_store::put_for(std::string_view key, std::string_view value, ms lasts, const kv_options& o,
-                                std::error_code& ec) {
+std::uint64_t kv_store::put_with_ttl(std::string_view key, std::string_view value, ms lasts, const kv_options& o,
+                                     std::error_code& ec) {
   return or_code(core_->calls.wait_for(put_with_end(key, value, lasts, o)), ec);
 }
 bool kv_store::touch(std::string_view key, ms lasts) {
@@ -391,16 +369,10 @@ std::uint64_t kv_store::remove_all(std::string_view prefix, std::error_code& ec)
   return or_code(core_->calls.wait_for(remove_values(prefix)), ec);
 }
 std::optional<transaction_result> kv_store::commit(const kv_transaction& txn) {
-  return or_throw(core_->calls.wait_for(detail::kv_steps::commit(txn)));
+  return or_throw(core_->calls.wait_for(detail::kv_commit::of(txn)));
 }
 std::optional<transaction_result> kv_store::commit(const kv_transaction& txn, std::error_code& ec) {
-  return or_code(core_->calls.wait_for(detail::kv_steps::commit(txn)), ec);
-}
-std::optional<std::uint64_t> kv_store::change(const kv_step& step) {
-  return or_throw(core_->calls.wait_for(detail::kv_steps::take(step)));
-}
-std::optional<std::uint64_t> kv_store::change(const kv_step& step, std::error_code& ec) {
-  return or_code(core_->calls.wait_for(detail::kv_steps::take(step)), ec);
+  return or_code(core_->calls.wait_for(detail::kv_commit::of(txn)), ec);
 }
 
 subscription kv_store::watch(std::string_view key, std::optional<std::uint64_t> after, handler f, executor e) {
@@ -422,10 +394,10 @@ async_call<std::optional<ms>> kv_store::async_time_left(std::string_view key) co
   return not_waiting(core_, time_left_of(key));
 }
 async_call<std::uint64_t> kv_store::async_put(std::string_view key, std::string_view value, const kv_options& how) {
-  return not_waiting(core_, put_value(*core_, key, value, how));
+  return not_waiting(core_, put_value(key, value, how));
 }
-async_call<std::uint64_t> kv_store::async_put_for(std::string_view key, std::string_view value, ms lasts,
-                                                  const kv_options& how) {
+async_call<std::uint64_t> kv_store::async_put_with_ttl(std::string_view key, std::string_view value, ms lasts,
+                                                       const kv_options& how) {
   return not_waiting(core_, put_with_end(key, value, lasts, how));
 }
 async_call<bool> kv_store::async_touch(std::string_view key, ms lasts) {
@@ -437,23 +409,20 @@ async_call<std::int64_t> kv_store::async_add(std::string_view key, std::int64_t 
 async_call<std::optional<std::uint64_t>> kv_store::async_compare_and_set(std::string_view key, std::uint64_t revision,
                                                                          std::string_view value,
                                                                          const kv_options& how) {
-  return not_waiting(core_, compare_and_put(*core_, key, revision, value, how));
+  return not_waiting(core_, compare_and_put(key, revision, value, how));
 }
 async_call<bool> kv_store::async_remove(std::string_view key, const std::optional<held_lock>& only_with) {
-  return not_waiting(core_, remove_value(*core_, key, {}, only_with));
+  return not_waiting(core_, remove_value(key, {}, only_with));
 }
 async_call<bool> kv_store::async_compare_and_remove(std::string_view key, std::uint64_t revision,
                                                     const std::optional<held_lock>& only_with) {
-  return not_waiting(core_, remove_value(*core_, key, revision, only_with));
+  return not_waiting(core_, remove_value(key, revision, only_with));
 }
 async_call<std::uint64_t> kv_store::async_remove_all(std::string_view prefix) {
   return not_waiting(core_, remove_values(prefix));
 }
 async_call<std::optional<transaction_result>> kv_store::async_commit(const kv_transaction& txn) {
-  return not_waiting(core_, detail::kv_steps::commit(txn));
-}
-async_call<std::optional<std::uint64_t>> kv_store::async_change(const kv_step& step) {
-  return not_waiting(core_, detail::kv_steps::take(step));
+  return not_waiting(core_, detail::kv_commit::of(txn));
 }
 
 async_call<std::vector<kv_entry>> kv_pages::async_next() {

@@ -360,15 +360,6 @@ pending_call lock_core::begin_acquire(std::string name, const lock_options& o, s
   return made<pending_call>(a);
 }
 
-void lock_core::async_acquire(std::string name, const lock_options& o, lock_service::on_acquired f,
-                              std::optional<ms> wait, lock_kind kind) {
-  const auto once = std::make_shared<lock_service::on_acquired>(std::move(f));
-  begin_acquire(std::move(name), o, wait, kind, {}, [host = node_->host, once](call_result<lock_lease> r) {
-    auto lease = std::make_shared<lock_lease>(r ? std::move(r.value()) : lock_lease());
-    host->call_surely([f = std::exchange(*once, nullptr), code = r.code(), lease] { f(code, std::move(*lease)); });
-  });
-}
-
 namespace {
 
 async_call<lock_lease> lease_later(const std::shared_ptr<lock_core>& locks, const std::string& name,
@@ -585,20 +576,11 @@ cluster_semaphore lock_service::semaphore(std::string_view name, std::uint32_t p
   if (permits == 0) or_throw(result<void>(fail(errc::bad_argument, "a semaphore must have at least one permit")));
   return detail::made<cluster_semaphore>(core_, std::string(name), permits, std::move(o));
 }
-void lock_service::async_acquire_shared(std::string_view name, lock_options o, on_acquired f, std::optional<ms> wait,
-                                        std::uint32_t permits) {
-  check(name, o, {true, permits});
-  core_->async_acquire(std::string(name), o, std::move(f), wait, {true, permits});
-}
 void lock_service::break_lock(std::string_view name, std::uint64_t fence) {
   or_throw(core_->node()->calls.wait_for(detail::take_away(name, fence)));
 }
 void lock_service::break_lock(std::string_view name, std::uint64_t fence, std::error_code& ec) {
   or_code(core_->node()->calls.wait_for(detail::take_away(name, fence)), ec);
-}
-void lock_service::async_acquire(std::string_view name, lock_options o, on_acquired f, std::optional<ms> wait) {
-  or_throw(machine::check_name("lock", name));
-  core_->async_acquire(std::string(name), o, std::move(f), wait);
 }
 std::vector<lock_info> lock_service::list() const {
   return or_throw(core_->node()->calls.wait_for(detail::all_locks()));

@@ -41,8 +41,6 @@ class lock_core : public std::enable_shared_from_this<lock_core> {
   /// Gives a lease, or fails with held after `wait`. `limit`: as of call_within.
   pending_call begin_acquire(std::string name, const lock_options&, std::optional<ms> wait, lock_kind,
                              std::optional<ms> limit, finish<lock_lease>);
-  void async_acquire(std::string name, const lock_options&, lock_service::on_acquired, std::optional<ms> wait,
-                     lock_kind = {});
 
   local::lock_grant* find(std::string_view name) const noexcept;
   bool valid(const local::lock_grant&) const noexcept;

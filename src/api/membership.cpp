@@ -15,14 +15,6 @@ static_assert(static_cast<int>(member_state::left) == static_cast<int>(wire::mem
               static_cast<int>(member_event_kind::leader_lost) ==
                   static_cast<int>(wire::membership_change::leader_lost));
 
-member_state member::typed_state() const noexcept {
-  return static_cast<member_state>(wire::parse_state<wire::member_standing>(state));
-}
-
-member_role member::typed_role() const noexcept {
-  return static_cast<member_role>(wire::parse_state<wire::member_role>(role));
-}
-
 const char* to_string(member_event_kind kind) noexcept {
   const auto& names = wire::names_of<wire::membership_change>;
   const auto index = static_cast<std::size_t>(kind);
@@ -103,8 +95,8 @@ member member_from(wire::member_info m) {
   return {std::move(m.name),
           m.id.str(),
           m.at.str(),
-          std::string(to_string(m.state)),
-          std::string(to_string(m.role)),
+          static_cast<member_state>(m.state),
+          static_cast<member_role>(m.role),
           std::move(m.version),
           m.since,
           m.rtt_ms,

@@ -40,7 +40,6 @@ sources = files(
   'queue_control.cpp',
   'queue_history.cpp',
   'queue_worker.cpp',
-  'released_0_3.cpp',
   'shared_home.cpp',
   'trial_start.cpp',
 )

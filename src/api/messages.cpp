@@ -11,16 +11,11 @@ using runtime::or_throw;
 
 namespace {
 
-/// Named as hosts know the options.
-result<void> told(const detail::node_core& n, result<void> r) {
-  return r ? r : tl::unexpected(n.host->worded(r.error()));
-}
-
 result<void> publish_on(detail::node_core& n, std::string_view channel, std::string_view body) {
   if (n.life.over()) return fail(errc::closed, "the node has stopped");
   for (const auto& ok : {check_channel(n.messages, channel), check_body(n.messages, body)})
-    if (!ok) return told(n, ok);
-  return told(n, n.calls.tell(wire::publish{std::string(channel), std::string(body)}));
+    if (!ok) return ok;
+  return n.calls.tell(wire::publish{std::string(channel), std::string(body)});
 }
 
 }  // namespace
@@ -40,7 +35,7 @@ subscription messenger::listen(std::string_view channel, std::function<void(cons
 
 subscription messenger::listen_with_gaps(std::string_view channel, std::function<void(const message&)> on_message,
                                          std::function<void()> on_gap, executor e) {
-  or_throw(told(*core_, check_channel(core_->messages, channel)));
+  or_throw(check_channel(core_->messages, channel));
   const wire::listen request{std::string(channel), false, on_gap != nullptr};
   // A null message stands for a gap.
   std::function<void(const message*)> f = [on_message = std::move(on_message),

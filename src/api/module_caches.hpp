@@ -19,8 +19,7 @@ class module_caches {
   using cache_ptr = std::shared_ptr<cache_core::impl>;
 
   /// `handle` also points to the cache, but counts only the references of the module's handles.
-  void add(const std::string& name, const cache_ptr& added, const void* module_id = nullptr,
-           const cache_ptr& handle = {}) {
+  void add(const std::string& name, const cache_ptr& added, const void* module_id, const cache_ptr& handle) {
     const std::scoped_lock lock(mutex_);
     by_name_[name][added.get()] = {added, handle, module_id};
   }
@@ -49,13 +48,13 @@ class module_caches {
     return found;
   }
 
-  /// Returns the caches that were added with a module's id.
-  std::vector<cache_ptr> of_modules() const {
+  /// Returns the open caches of all modules.
+  std::vector<cache_ptr> all() const {
     std::vector<cache_ptr> found;
     const std::scoped_lock lock(mutex_);
     for (const auto& [name, named] : by_name_)
       for (const auto& [address, e] : named)
-        if (auto open = e.module_id != nullptr ? e.cache.lock() : nullptr) found.push_back(std::move(open));
+        if (auto open = e.cache.lock()) found.push_back(std::move(open));
     return found;
   }
 

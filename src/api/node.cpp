@@ -125,37 +125,16 @@ node::~node() {
   if (impl_ && impl_->core->abandoned()) std::ignore = impl_.release();
 }
 
-node node::start_with(const node_settings& s, std::error_code* ec) {
-  auto core = detail::node_core::start(detail::settings_state::of(s), false);
-  return node(ec == nullptr ? or_throw(std::move(core)) : or_code(std::move(core), *ec));
+node node::start(const node_settings& s) {
+  return node(or_throw(detail::node_core::start(detail::settings_state::of(s))));
 }
-void node::check_with(const node_settings& s, std::error_code* ec) {
-  auto checked = detail::check_options(detail::settings_state::of(s));
-  return ec == nullptr ? or_throw(std::move(checked)) : or_code(std::move(checked), *ec);
+node node::start(const node_settings& s, std::error_code& ec) {
+  return node(or_code(detail::node_core::start(detail::settings_state::of(s)), ec));
 }
-
-node node::start(node_options o) { return start(std::move(o), start_terms{}); }
-node node::start(node_options o, std::error_code& ec) { return start(std::move(o), {}, ec); }
-node node::start(node_options o, const start_terms& t) { return start(settings::to_public({std::move(o), t})); }
-node node::start(node_options o, const start_terms& t, std::error_code& ec) {
-  return start(settings::to_public({std::move(o), t}), ec);
+void node::check(const node_settings& s) { or_throw(detail::check_options(detail::settings_state::of(s))); }
+void node::check(const node_settings& s, std::error_code& ec) {
+  or_code(detail::check_options(detail::settings_state::of(s)), ec);
 }
-void node::check(const node_options& o, const start_terms& t) { check(settings::to_public({o, t})); }
-void node::check(const node_options& o, const start_terms& t, std::error_code& ec) {
-  check(settings::to_public({o, t}), ec);
-}
-
-// Programs that were built with 0.2.0 call node::start by these names.
-namespace detail {
-[[gnu::visibility("default")]] node start_of_0_2(node_options) asm("_ZN7coterie4node5startENS_12node_optionsE");
-[[gnu::visibility("default")]] node start_of_0_2(node_options, std::error_code&) asm(
-    "_ZN7coterie4node5startENS_12node_optionsERSt10error_code");
-
-node start_of_0_2(node_options o) { return made<node>(or_throw(node_core::start({std::move(o), {}}, true))); }
-node start_of_0_2(node_options o, std::error_code& ec) {
-  return made<node>(or_code(node_core::start({std::move(o), {}}, true), ec));
-}
-}  // namespace detail
 
 void node::stop(ms timeout) { or_throw(impl_->core->stop(timeout)); }
 void node::stop(ms timeout, std::error_code& ec) { or_code(impl_->core->stop(timeout), ec); }
@@ -170,7 +149,7 @@ void node::passivate(ms drain, passive_until end) { or_throw(impl_->core->life.p
 void node::passivate(ms drain, std::error_code& ec, passive_until end) {
   or_code(impl_->core->life.passivate(drain, end), ec);
 }
-bool node::gate() const noexcept { return impl_->core->life.gate(); }
+bool node::accepting_requests() const noexcept { return impl_->core->life.gate(); }
 executor node::bound_executor() const { return detail::life::bound_executor(impl_->core->shared_life()); }
 
 lock_service& node::locks() noexcept { return impl_->locks; }
@@ -239,7 +218,7 @@ void node::set_tags(const std::map<std::string, std::string>& set, const std::ve
 std::string node::owner_of(std::string_view key) const { return impl_->core->owners.owner_of(key); }
 const std::string& node::name() const noexcept { return impl_->core->name; }
 std::string node::address() const { return impl_->core->bound; }
-std::filesystem::path node::local_home() const { return impl_->core->data_directory(); }
+std::filesystem::path node::data_directory() const { return impl_->core->data_directory(); }
 std::filesystem::path node::data_directory(local_folder f) const { return or_throw(impl_->core->folder(f)); }
 std::filesystem::path node::data_directory(local_folder f, std::error_code& ec) const {
   return or_code(impl_->core->folder(f), ec);

@@ -5,7 +5,6 @@
 
 #include <unistd.h>
 
-#include "api/core/host_calls.hpp"
 #include "api/edge.hpp"
 #include "base/version.hpp"
 #include "settings/assign.hpp"
@@ -17,9 +16,7 @@ namespace coterie {
 static_assert(std::string_view(coterie_version) == COTERIE_VERSION_STRING,
               "the macros in coterie/version.h must state the version of meson.build");
 
-node_settings::node_settings() : state_(std::make_unique<detail::settings_state>()) {
-  state_->all.names_of_the_command = true;
-}
+node_settings::node_settings() : state_(std::make_unique<detail::settings_state>()) {}
 node_settings::node_settings(const node_settings& other)
     : state_(std::make_unique<detail::settings_state>(*other.state_)) {}
 node_settings& node_settings::operator=(const node_settings& other) {
@@ -43,13 +40,9 @@ node_settings& node_settings::read_environment() {
   return *this;
 }
 
-node_settings& node_settings::on_log(std::function<void(const std::string&)> f) {
+node_settings& node_settings::on_log_message(std::function<void(log_severity, const std::string&)> f) {
   state_->all.log = std::move(f);
   return *this;
-}
-
-node_settings& node_settings::on_log_message(std::function<void(log_severity, const std::string&)> f) {
-  return on_log(f ? detail::with_severity(std::move(f)) : nullptr);
 }
 
 node_settings& node_settings::run_callbacks_on(executor e) {

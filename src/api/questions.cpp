@@ -71,11 +71,10 @@ errc code_of(const wire::node_answer& a) {
   return errc::unavailable;
 }
 
-result<std::string> only_answer(const detail::node_core& n, answers all) {
+result<std::string> only_answer(answers all) {
   COTERIE_ASSERT(all.size() == 1);
   auto& a = all.front();
-  if (a.what != wire::answer_kind::answered)
-    return tl::unexpected(n.calls.as_headers_say({code_of(a), a.node + ": " + a.body, 0, 0}));
+  if (a.what != wire::answer_kind::answered) return fail(code_of(a), a.node + ": " + a.body);
   return std::move(a.body);
 }
 
@@ -87,8 +86,7 @@ tl::unexpected<failure> names_no_node() {
 result<std::string> ask_one(detail::node_core& n, std::string_view node, std::string_view channel,
                             std::string_view body, std::optional<ms> timeout) {
   if (node.empty()) return names_no_node();
-  return ask_and_wait(n, {std::string(node), std::string(channel), std::string(body)}, timeout)
-      .and_then([&](answers all) { return only_answer(n, std::move(all)); });
+  return ask_and_wait(n, {std::string(node), std::string(channel), std::string(body)}, timeout).and_then(only_answer);
 }
 
 /// `make` takes the answers.
@@ -194,27 +192,13 @@ std::vector<node_answer> messenger::ask_all(std::string_view channel, std::strin
 async_call<std::string> messenger::async_ask_one(std::string_view node, std::string_view channel,
                                                  std::string_view body) {
   if (node.empty()) return not_waiting(core_, detail::errand<std::string>(names_no_node()));
-  return ask_later<std::string>(core_, {std::string(node), std::string(channel), std::string(body)},
-                                [core = core_](answers all) { return only_answer(*core, std::move(all)); });
+  return ask_later<std::string>(core_, {std::string(node), std::string(channel), std::string(body)}, only_answer);
 }
 
 async_call<std::vector<node_answer>> messenger::async_ask_all(std::string_view channel, std::string_view body) {
   return ask_later<std::vector<node_answer>>(core_, {"", std::string(channel), std::string(body)}, [](answers all) {
     return result<std::vector<node_answer>>(from_wire(std::move(all)));
   });
-}
-
-void messenger::async_ask(std::string_view node, std::string_view channel, std::string_view body, on_answers f,
-                          std::optional<ms> timeout) {
-  gather(*core_, {std::string(node), std::string(channel), std::string(body)}, timeout,
-         [core = core_, once = std::make_shared<on_answers>(std::move(f))](result<answers> r) {
-           core->host->call_surely([f = std::exchange(*once, nullptr), r = std::move(r)]() mutable {
-             if (r)
-               f({}, from_wire(std::move(*r)));
-             else
-               f(make_error_code(r.error().code), {});
-           });
-         });
 }
 
 }  // namespace coterie

@@ -10,39 +10,37 @@ namespace coterie::detail {
 namespace {
 
 errand<std::vector<std::uint64_t>> add_items(const node_core& n, const std::string& name,
-                                             std::span<const queue_item> items, const add_options_state& options) {
+                                             std::span<const queue_item> items, const add_options& options) {
   using ids = std::vector<std::uint64_t>;
   if (items.empty() && n.life.over()) return tl::unexpected(node_closed(n.calls.here()));
   if (items.empty()) return errand<ids>(ids());
   wire::add_entries what{name};
   what.items.reserve(items.size());
-  for (const auto& i : items) what.items.push_back(item_with(i, options));
+  for (const auto& i : items) what.items.push_back(to_machine(i, options));
   return asking<ids>(std::move(what), [](wire::appended a) { return std::move(a.ids); });
 }
 
-errand<std::uint64_t> add_item(const std::string& name, const queue_item& item, const add_options_state& options) {
+errand<std::uint64_t> add_item(const std::string& name, const queue_item& item, const add_options& options) {
   wire::add_entries what{name};
-  what.items.push_back(item_with(item, options));
+  what.items.push_back(to_machine(item, options));
   return asking<std::uint64_t>(std::move(what), [](const wire::appended& a) { return a.ids.at(0); });
 }
 
 errand<added_entry> add_new_item(const std::string& name, const queue_item& item, const add_options& options) {
-  wire::add_entries what{name, {item_with(item, add_options_state::of(options))}};
+  wire::add_entries what{name, {to_machine(item, options)}};
   return asking<added_entry>(std::move(what), [](const wire::appended& a) {
     return added_entry{a.ids.at(0), !a.duplicates.empty()};
   });
 }
 
-queue_info info_of_queue(wire::queue_list list) {
-  if (list.queues.empty()) return {};
-  auto& q = list.queues.front();
+queue_info info_of_queue(const wire::queue_info& q) {
   queue_info r{.options = options_of(q.options),
                .length = q.length(),
-               .due = q.due,
-               .behind = q.behind,
-               .later = q.later,
-               .taken = q.taken,
-               .aside = q.aside,
+               .ready_ = q.due,
+               .blocked_ = q.behind,
+               .delayed_ = q.later,
+               .active_ = q.taken,
+               .dead_ = q.aside,
                .bytes = q.bytes,
                .places = q.places,
                .oldest = q.oldest,
@@ -51,20 +49,16 @@ queue_info info_of_queue(wire::queue_list list) {
                .done = q.totals.done,
                .failed = q.totals.failed,
                .expired = q.totals.expired,
-               .warning = std::move(q.warning)};
-  for (auto& e : q.here) r.here.push_back({e.id, e.attempt, e.began, std::move(e.progress)});
+               .warning = q.warning};
+  for (const auto& e : q.here) r.here.push_back({e.id, e.attempt, e.began, e.progress});
   return r;
-}
-
-errand<queue_info> look_at_queue(const std::string& name) {
-  return asking<queue_info>(wire::list_queues{name}, info_of_queue);
 }
 
 queue_details details_of_queue(wire::queue_list list) {
   if (list.queues.empty()) return {};
   auto& q = list.queues.front();
   const auto& c = q.controls;
-  queue_details r{info_of_queue(list),
+  queue_details r{info_of_queue(q),
                   {c.paused, c.max_concurrency, c.rate_limit, c.rate_period, c.handler_timeout, c.result_ttl},
                   q.finished,
                   q.totals.cancelled,
@@ -131,39 +125,30 @@ add_options& add_options::binary(bool is_binary) {
 queue::queue(std::shared_ptr<detail::node_core> c, std::string name) noexcept
     : core_(std::move(c)), name_(std::move(name)) {}
 
-std::uint64_t queue::add(const queue_item& item) { return add(item, enqueue_options()); }
-std::uint64_t queue::add(const queue_item& item, const enqueue_options& options) {
-  return or_throw(core_->calls.wait_for(detail::add_item(name_, item, {options})));
+std::uint64_t queue::add(const queue_item& item) { return add(item, add_options()); }
+std::uint64_t queue::add(const queue_item& item, const add_options& options) {
+  return or_throw(core_->calls.wait_for(detail::add_item(name_, item, options)));
 }
-std::uint64_t queue::add(const queue_item& item, std::error_code& ec) { return add(item, enqueue_options(), ec); }
-std::uint64_t queue::add(const queue_item& item, const enqueue_options& options, std::error_code& ec) {
-  return or_code(core_->calls.wait_for(detail::add_item(name_, item, {options})), ec);
+std::uint64_t queue::add(const queue_item& item, std::error_code& ec) { return add(item, add_options(), ec); }
+std::uint64_t queue::add(const queue_item& item, const add_options& options, std::error_code& ec) {
+  return or_code(core_->calls.wait_for(detail::add_item(name_, item, options)), ec);
 }
-std::vector<std::uint64_t> queue::add(std::span<const queue_item> items) { return add(items, enqueue_options()); }
-std::vector<std::uint64_t> queue::add(std::span<const queue_item> items, const enqueue_options& options) {
-  return or_throw(core_->calls.wait_for(detail::add_items(*core_, name_, items, {options})));
+std::vector<std::uint64_t> queue::add(std::span<const queue_item> items) { return add(items, add_options()); }
+std::vector<std::uint64_t> queue::add(std::span<const queue_item> items, const add_options& options) {
+  return or_throw(core_->calls.wait_for(detail::add_items(*core_, name_, items, options)));
 }
 std::vector<std::uint64_t> queue::add(std::span<const queue_item> items, std::error_code& ec) {
-  return add(items, enqueue_options(), ec);
+  return add(items, add_options(), ec);
 }
-std::vector<std::uint64_t> queue::add(std::span<const queue_item> items, const enqueue_options& options,
+std::vector<std::uint64_t> queue::add(std::span<const queue_item> items, const add_options& options,
                                       std::error_code& ec) {
-  return or_code(core_->calls.wait_for(detail::add_items(*core_, name_, items, {options})), ec);
-}
-std::uint64_t queue::add_with(const queue_item& item, const add_options& options, std::error_code* ec) {
-  auto id = core_->calls.wait_for(detail::add_item(name_, item, detail::add_options_state::of(options)));
-  return ec == nullptr ? or_throw(std::move(id)) : or_code(std::move(id), *ec);
+  return or_code(core_->calls.wait_for(detail::add_items(*core_, name_, items, options)), ec);
 }
 added_entry queue::add_if_absent(const queue_item& item, const add_options& options) {
   return or_throw(core_->calls.wait_for(detail::add_new_item(name_, item, options)));
 }
 added_entry queue::add_if_absent(const queue_item& item, const add_options& options, std::error_code& ec) {
   return or_code(core_->calls.wait_for(detail::add_new_item(name_, item, options)), ec);
-}
-std::vector<std::uint64_t> queue::add_with(std::span<const queue_item> items, const add_options& options,
-                                           std::error_code* ec) {
-  auto ids = core_->calls.wait_for(detail::add_items(*core_, name_, items, detail::add_options_state::of(options)));
-  return ec == nullptr ? or_throw(std::move(ids)) : or_code(std::move(ids), *ec);
 }
 
 subscription queue::work(work_handler f, std::uint32_t at_a_time, executor e) {
@@ -179,10 +164,6 @@ subscription queue::start_worker(delivery_handler f, std::uint32_t concurrency, 
   return or_code(detail::start_worker(core_, name_, std::move(f), concurrency, std::move(e)), ec);
 }
 
-queue_info queue::info() const { return or_throw(core_->calls.wait_for(detail::look_at_queue(name_))); }
-queue_info queue::info(std::error_code& ec) const {
-  return or_code(core_->calls.wait_for(detail::look_at_queue(name_)), ec);
-}
 queue_details queue::details() const { return or_throw(core_->calls.wait_for(detail::read_queue_details(name_))); }
 queue_details queue::details(std::error_code& ec) const {
   return or_code(core_->calls.wait_for(detail::read_queue_details(name_)), ec);
@@ -193,21 +174,13 @@ std::uint64_t queue::failure_streak() const {
 std::uint64_t queue::failure_streak(std::error_code& ec) const {
   return or_code(core_->calls.wait_for(detail::read_failure_streak(name_)), ec);
 }
-std::vector<queue_entry> queue::aside(std::uint64_t after, std::size_t max) const {
+std::vector<queue_entry> queue::dead_letters(std::uint64_t after, std::size_t max) const {
   return or_throw(core_->calls.wait_for(detail::entries_aside(name_, after, max)));
 }
-std::vector<queue_entry> queue::aside(std::uint64_t after, std::size_t max, std::error_code& ec) const {
+std::vector<queue_entry> queue::dead_letters(std::uint64_t after, std::size_t max, std::error_code& ec) const {
   return or_code(core_->calls.wait_for(detail::entries_aside(name_, after, max)), ec);
 }
 
-bool queue::retry(std::uint64_t id) {
-  return or_throw(
-      core_->calls.wait_for(detail::change_queue(wire::order_entry{name_, id, machine::entry_order::retry})));
-}
-bool queue::retry(std::uint64_t id, std::error_code& ec) {
-  return or_code(core_->calls.wait_for(detail::change_queue(wire::order_entry{name_, id, machine::entry_order::retry})),
-                 ec);
-}
 bool queue::remove(std::uint64_t id) {
   return or_throw(
       core_->calls.wait_for(detail::change_queue(wire::order_entry{name_, id, machine::entry_order::remove})));
@@ -223,23 +196,15 @@ bool queue::drop(std::error_code& ec) {
 
 // ---- without a thread that waits ------------------------------------------------------------------------------------
 
-async_call<std::uint64_t> queue::async_add(const queue_item& item) { return async_add(item, enqueue_options()); }
-async_call<std::uint64_t> queue::async_add(const queue_item& item, const enqueue_options& options) {
-  return not_waiting(core_, detail::add_item(name_, item, {options}));
+async_call<std::uint64_t> queue::async_add(const queue_item& item) { return async_add(item, add_options()); }
+async_call<std::uint64_t> queue::async_add(const queue_item& item, const add_options& options) {
+  return not_waiting(core_, detail::add_item(name_, item, options));
 }
 async_call<std::vector<std::uint64_t>> queue::async_add(std::span<const queue_item> items) {
-  return async_add(items, enqueue_options());
+  return async_add(items, add_options());
 }
-async_call<std::vector<std::uint64_t>> queue::async_add(std::span<const queue_item> items,
-                                                        const enqueue_options& options) {
-  return not_waiting(core_, detail::add_items(*core_, name_, items, {options}));
-}
-async_call<std::uint64_t> queue::async_add_with(const queue_item& item, const add_options& options) {
-  return not_waiting(core_, detail::add_item(name_, item, detail::add_options_state::of(options)));
-}
-async_call<std::vector<std::uint64_t>> queue::async_add_with(std::span<const queue_item> items,
-                                                             const add_options& options) {
-  return not_waiting(core_, detail::add_items(*core_, name_, items, detail::add_options_state::of(options)));
+async_call<std::vector<std::uint64_t>> queue::async_add(std::span<const queue_item> items, const add_options& options) {
+  return not_waiting(core_, detail::add_items(*core_, name_, items, options));
 }
 async_call<added_entry> queue::async_add_if_absent(const queue_item& item, const add_options& options) {
   return not_waiting(core_, detail::add_new_item(name_, item, options));
@@ -247,13 +212,9 @@ async_call<added_entry> queue::async_add_if_absent(const queue_item& item, const
 async_call<std::uint64_t> queue::async_failure_streak() const {
   return not_waiting(core_, detail::read_failure_streak(name_));
 }
-async_call<queue_info> queue::async_info() const { return not_waiting(core_, detail::look_at_queue(name_)); }
 async_call<queue_details> queue::async_details() const { return not_waiting(core_, detail::read_queue_details(name_)); }
-async_call<std::vector<queue_entry>> queue::async_aside(std::uint64_t after, std::size_t max) const {
+async_call<std::vector<queue_entry>> queue::async_dead_letters(std::uint64_t after, std::size_t max) const {
   return not_waiting(core_, detail::entries_aside(name_, after, max));
-}
-async_call<bool> queue::async_retry(std::uint64_t id) {
-  return not_waiting(core_, detail::change_queue(wire::order_entry{name_, id, machine::entry_order::retry}));
 }
 async_call<bool> queue::async_remove(std::uint64_t id) {
   return not_waiting(core_, detail::change_queue(wire::order_entry{name_, id, machine::entry_order::remove}));

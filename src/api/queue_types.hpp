@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 
 #include "coterie/queue.hpp"
@@ -12,9 +13,12 @@
 namespace coterie::detail {
 
 /// The contents of an add_options object. Copies of that object share it, so a change replaces it.
-struct add_options_state : enqueue_options {
+struct add_options_state {
   std::uint32_t attempts = 0;
   std::optional<wall_time> not_before{};
+  ms handler_timeout{0};
+  std::string traceparent{};
+  bool binary = false;
 
   static add_options_state of(const add_options& o) { return o.state_ ? *o.state_ : add_options_state(); }
   static add_options& set(add_options& o, auto member, auto value) {
@@ -35,20 +39,14 @@ inline queue_options options_of(const machine::queue_options& o) {
   return {o.attempts, o.pause, o.longest_pause, o.key_window, o.warn_age, o.most_entries, o.most_bytes, o.warn_length};
 }
 
-inline machine::queue_item to_machine(const queue_item& i, const enqueue_options& o) {
-  machine::queue_item item{i.type,    i.message,         i.key,         i.group, i.priority, i.delay,
-                           i.expires, o.handler_timeout, o.traceparent, o.binary};
-  // The public structs cannot grow, so not_before() encodes its time in the delay.
-  if (i.delay >= not_before(wall_time::min()) && i.delay <= not_before(wall_time::max()))
-    item.not_before = wall_time(std::exchange(item.delay, ms(0)) - ms::min());
-  return item;
-}
-
-inline machine::queue_item item_with(const queue_item& i, const add_options_state& options) {
-  auto item = to_machine(i, options);
-  item.attempts = options.attempts;
+inline machine::queue_item to_machine(const queue_item& i, const add_options& options) {
+  auto o = add_options_state::of(options);
+  machine::queue_item item{
+      i.type,  i.message, i.key, i.group, i.priority, i.delay, i.expires, o.handler_timeout, std::move(o.traceparent),
+      o.binary};
+  item.attempts = o.attempts;
   // The engine takes the time 0 for none.
-  if (options.not_before) item.not_before = std::max(*options.not_before, wall_time(ms(1)));
+  if (o.not_before) item.not_before = std::max(*o.not_before, wall_time(ms(1)));
   return item;
 }
 
@@ -64,8 +62,10 @@ inline queue_entry entry_of(wire::queue_entry e) {
 }
 
 inline queue_delivery delivery_of(const std::string& queue_name, wire::queue_entry e) {
-  enqueue_options o{e.item.handler_timeout, std::move(e.item.traceparent), e.item.binary};
-  return {entry_of(std::move(e)), queue_name, o.handler_timeout, std::move(o.traceparent), o.binary};
+  const auto handler_timeout = e.item.handler_timeout;
+  const bool binary = e.item.binary;
+  auto traceparent = std::move(e.item.traceparent);
+  return {entry_of(std::move(e)), queue_name, handler_timeout, std::move(traceparent), binary};
 }
 
 inline wire::list_entries entry_lookup(const std::string& name, std::uint64_t id) {

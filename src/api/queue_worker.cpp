@@ -30,10 +30,10 @@ handler_outcome or_failed(const F& f) {
     return {f()};
   } catch (const std::exception& e) {
     const auto thrown = std::current_exception();
-    return {work_result::failed(e.what()), describe_exception(thrown), is_caused_by(thrown, errc::passive)};
+    return {work_result::retry(e.what()), describe_exception(thrown), is_caused_by(thrown, errc::passive)};
   } catch (...) {
     runtime::rethrow_thread_exit();
-    return {work_result::failed(unknown_exception), describe_exception(std::current_exception())};
+    return {work_result::retry(unknown_exception), describe_exception(std::current_exception())};
   }
 }
 
@@ -159,7 +159,7 @@ class queue_worker final : public subscription_state, public std::enable_shared_
   void on_refused_turn(const std::string& why) {
     --posted_;
     if (waiting_.empty()) return;
-    end(waiting_.back().entry, {work_result::failed("the handler could not be started: " + why)}, !node_->life.gate());
+    end(waiting_.back().entry, {work_result::retry("the handler could not be started: " + why)}, !node_->life.gate());
     waiting_.pop_back();
   }
 
@@ -188,7 +188,7 @@ class queue_worker final : public subscription_state, public std::enable_shared_
     lock.unlock();
     // The watch is there before the lease is looked at, so no end of it passes unseen.
     const bool begins = is_wanted && node_->valid(next.epoch) && !r.stop.stop_requested();
-    const auto outcome = begins ? call(next.entry, r.stop.get_token()) : handler_outcome{work_result::failed({})};
+    const auto outcome = begins ? call(next.entry, r.stop.get_token()) : handler_outcome{work_result::retry({})};
     node_->watch().remove(r.watch);
     // The refusal may come from another node. If this one is active, it would get a requeued entry again at once.
     const bool is_drained = outcome.is_refusal && !node_->life.gate();
@@ -264,7 +264,7 @@ class queue_worker final : public subscription_state, public std::enable_shared_
     }
     tell(wire::end_entry{name_, std::move(how)});
   }
-  void hand_back(const queue_entry& e) { end(e, {work_result::failed({})}, true); }
+  void hand_back(const queue_entry& e) { end(e, {work_result::retry({})}, true); }
   void hand_back_waiting() {
     for (const auto& g : std::exchange(waiting_, {})) hand_back(g.entry);
   }

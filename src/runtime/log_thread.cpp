@@ -15,15 +15,15 @@ log_thread::log_thread(const signal_mask& signals, sink f, const void* node, std
   thread_ = start_thread("coterie-log", [this] { run(); });
 }
 
-void log_thread::say(std::string line) {
+void log_thread::say(log_line line) {
   {
     const std::scoped_lock lock(mutex_);
     if (!over_) {
-      if (left_out_ > 0 || (bytes_ + line.size() > max_bytes_ && !due_.empty())) {
+      if (left_out_ > 0 || (bytes_ + line.text.size() > max_bytes_ && !due_.empty())) {
         ++left_out_;
         return;
       }
-      bytes_ += line.size();
+      bytes_ += line.text.size();
       due_.push_back(std::move(line));
       wake_.notify_one();
       return;
@@ -45,15 +45,15 @@ void log_thread::run() {
     }
     lock.lock();
     bytes_ = 0;
-    for (const auto& line : due_) bytes_ += line.size();
+    for (const auto& line : due_) bytes_ += line.text.size();
     if (left_out_ == 0) continue;
     const auto n = std::exchange(left_out_, 0);
-    due_.push_back(
-        fmt::format("warn  the log output was not read fast enough: {} line{} dropped here", n, n == 1 ? "" : "s"));
+    due_.push_back({log_level::warn, fmt::format("the log output was not read fast enough: {} line{} dropped here", n,
+                                                 n == 1 ? "" : "s")});
   }
 }
 
-void log_thread::call(const std::string& line) {
+void log_thread::call(const log_line& line) {
   const std::scoped_lock lock(calls_);
   const callback_scope scope(node_);
   guarded({}, "", [&] { sink_(line); });  // nobody is left to be told what it throws

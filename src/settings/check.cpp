@@ -9,7 +9,6 @@
 
 #include "base/address.hpp"
 #include "settings/seeds.hpp"
-#include "settings/words.hpp"
 
 namespace coterie::settings {
 
@@ -105,7 +104,7 @@ result<void> check(const setting& s, const values& all, std::string_view called)
 
 result<void> check(const values& all) {
   for (const auto& s : table())
-    if (auto ok = check(s, all, name_for(reader_of(all), s)); !ok) return ok;
+    if (auto ok = check(s, all, fmt::format("--{}", s.name)); !ok) return ok;
   return {};
 }
 

@@ -8,7 +8,6 @@ sources = files(
   'table.cpp',
   'text_file.cpp',
   'toml.cpp',
-  'words.cpp',
 )
 uses = [base_dep]
 uses_privately = [tomlplusplus_dep.partial_dependency(compile_args: true, includes: true)]

@@ -5,8 +5,11 @@
 #pragma once
 
 #include <array>
+#include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <map>
 #include <optional>
 #include <span>
@@ -17,12 +20,47 @@
 #include <vector>
 
 #include "base/secret_text.hpp"
-#include "coterie/node.hpp"
+#include "coterie/node_settings.hpp"
 
 namespace coterie::settings {
 
-/// The values of all settings. The two base structs are part of the released ABI, so new members go here.
-struct values : node_options, start_terms {
+/// The values of all settings, with their defaults. The rows of table.cpp name and describe them.
+struct values {
+  std::string name{};
+  std::string cluster = "default";
+  std::vector<std::string> seeds{};
+  std::string bind{}, advertise{};
+  std::filesystem::path local_home{}, key_file{};
+  std::map<std::string, std::string> tags{};
+  executor callbacks{};                                                 ///< See node_settings::run_callbacks_on().
+  std::function<void(log_severity, const std::string& message)> log{};  ///< See node_settings::on_log_message().
+  ms session_ttl{5'000};
+  bool bootstrap_single = false, gossip_only = false, rejoin = false, insecure = false;
+  unsigned max_voters = 5, standbys = 2, relay_fan_out = 8;
+  bool start_passive = false;
+  std::string http{};
+  ms gate_delay{2'000};
+  std::filesystem::path shared_home{};
+  std::map<std::string, std::string> plugins{};
+  bool refuse_on_plugin_mismatch = false, accept_unencrypted = false;
+  std::string control{};
+  std::filesystem::path read_socket{};
+  std::filesystem::path certificate_file{}, certificate_key_file{}, authority_file{};
+  bool accept_uncertified = false;
+  bool local_caches_only = false;  ///< See node_settings::local_caches_only().
+  ms call_timeout{5'000};
+  std::size_t max_channel = 64, max_body = 65'536;
+  std::string message_profile{};
+  std::size_t messages_per_second = 0;
+  std::string give_up{};  ///< The id in `--rejoin=ID`, of the cluster that the node abandons.
+  bool no_busy_wait = false;
+  std::string api{};
+  std::filesystem::path api_certificate{}, api_certificate_key{};
+  std::vector<std::string> api_names{};
+  std::filesystem::path api_socket{};
+  std::string api_socket_role = "write";
+  bool api_audit = false, non_voter = false;
+  std::size_t memory_budget_mib = 0;
   std::string log_level = "info", log_format = "text";
   unsigned job_places = 16;
   unsigned bootstrap_expect = 0;
@@ -52,18 +90,15 @@ struct one_of {
 };
 /// People may give a switch a text instead of `true`, which goes there.
 struct or_text {
-  std::string_view for_hosts;
   std::string values::*where;
 };
 /// A text, or each text of a list, is HOST or HOST:PORT.
 struct an_address {};
 
 struct setting {
-  std::string_view name;       ///< the option without its dashes, and the key in the file
-  std::string_view for_hosts;  ///< its member in the older structs, e.g. "node_options::seeds", or empty
+  std::string_view name;  ///< the option without its dashes, and the key in the file
   member where;
   std::variant<std::monostate, range, one_of, or_text, an_address> may;
-  std::string_view since;        ///< the release that brought it
   std::string_view heading;      ///< its section in --help
   std::string_view placeholder;  ///< for its value in --help; empty for flags, numbers and durations
   std::string_view help;         ///< one line, for --help and the sample file
@@ -73,7 +108,7 @@ struct setting {
 
 /// In the order in which people read them.
 std::span<const setting> table() noexcept;
-/// Returns the name that the setting had before 0.4.0. It remains an alias, and JSON output still uses it.
+/// Returns the name under which JSON reports the setting. Files and options accept it too.
 std::string_view released_name(const setting&) noexcept;
 /// Returns the setting with this name or released name, or null.
 const setting* find(std::string_view name) noexcept;

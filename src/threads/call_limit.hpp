@@ -7,7 +7,7 @@
 
 namespace coterie::runtime {
 
-/// Nothing = node_options::call_timeout, and for ever where a call waits for its turn.
+/// Nothing = the setting `call-timeout`, and for ever where a call waits for its turn.
 std::optional<ms> call_limit() noexcept;
 
 }  // namespace coterie::runtime

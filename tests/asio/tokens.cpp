@@ -58,8 +58,8 @@ asio::awaitable<std::string> use_services(node& n, std::thread::id loop) {
   co_await n.kv().async_put("k", "v", guarded, use_awaitable);
   const auto found = co_await n.kv().async_get("k", use_awaitable);
   auto j = n.open_journal("j");
-  co_await j.async_keep(1h, use_awaitable);
-  co_await j.async_enqueue("t", found->value, use_awaitable);
+  co_await j.async_set_retention(1h, use_awaitable);
+  co_await j.async_append({"t", found->value}, use_awaitable);
   auto batch = co_await j.async_take(10, use_awaitable);
   auto said = batch.entries().at(0).message;
   const auto all = processed::all();
@@ -113,9 +113,9 @@ TEST_CASE("futures, and handlers that only move, which are never called inside t
         if (strand.running_in_this_thread() && e->revision == revision) calls.emplace_back("found");
       }));
   io.run();
-  w.n.kv().async_put_for("k", "v", 0ms, asio::bind_executor(io, [&](error_code e, std::uint64_t) {
-                           if (std::error_code(e) == errc::bad_argument) calls.emplace_back("refused");
-                         }));
+  w.n.kv().async_put_with_ttl("k", "v", 0ms, asio::bind_executor(io, [&](error_code e, std::uint64_t) {
+                                if (std::error_code(e) == errc::bad_argument) calls.emplace_back("refused");
+                              }));
   CHECK(calls == std::vector<std::string>{"found"});
   io.restart();
   io.run();

@@ -64,15 +64,17 @@ bool rest(const std::stop_token& stop, coterie::ms time) {
 }
 
 coterie::wall_time wall_now() { return std::chrono::floor<coterie::ms>(std::chrono::system_clock::now()); }
-bool is_living(const coterie::member& m) { return m.state == "alive" || m.state == "suspect"; }
+bool is_living(const coterie::member& m) {
+  return m.typed_state() == coterie::member_state::alive || m.typed_state() == coterie::member_state::suspect;
+}
 
 class host {
  public:
-  host(const std::filesystem::path& folder, coterie::node_options options)
+  host(const std::filesystem::path& folder, const std::string& name, const coterie::node_settings& settings)
       : database_(open_database(folder / "database")),
-        seen_file_(folder / (options.name + ".seen")),
-        did_(folder / (options.name + ".did"), std::ios::app),
-        node_(coterie::node::start(std::move(options))) {}
+        seen_file_(folder / (name + ".seen")),
+        did_(folder / (name + ".did"), std::ios::app),
+        node_(coterie::node::start(settings)) {}
 
   /// Times are milliseconds of the wall clock.
   ///   started     when its node had opened its home, and listened
@@ -203,8 +205,10 @@ class host {
 
   void append(const std::string& message, const std::stop_token& stop) {
     const auto once = [&] {
-      note("appended " + std::to_string(node_.open_journal("orders").enqueue("order", message, message)) + " " +
-           message);
+      note("appended " +
+           std::to_string(node_.open_journal("orders").append({"order", message},
+                                                              coterie::append_options().idempotency_key(message))) +
+           " " + message);
     };
     while (!attempt("enqueue", once) && rest(stop, hold_)) {
     }
@@ -239,12 +243,10 @@ class host {
 int main(int argc, char** argv) try {
   if (argc < 5) throw std::invalid_argument("usage: crowd_host FOLDER NAME BIND SEED,... [KEY_FILE]");
   const std::filesystem::path folder = argv[1];
-  coterie::node_options options{.name = argv[2], .bind = argv[3], .local_home = folder / argv[2]};
-  std::istringstream seeds(argv[4]);
-  for (std::string seed; std::getline(seeds, seed, ',');) options.seeds.push_back(seed);
-  if (argc > 5) options.key_file = argv[5];
-  options.insecure = argc == 5;
-  host h(folder, std::move(options));
+  coterie::node_settings settings;
+  settings.set("name", argv[2]).set("bind", argv[3]).set("data", folder / argv[2]).set("seeds", argv[4]);
+  if (argc > 5) settings.set("key", argv[5]);
+  host h(folder, argv[2], settings.set("insecure", argc == 5));
   for (std::string line; std::getline(std::cin, line);) {
     std::string order, argument;
     std::istringstream(line) >> order >> argument;

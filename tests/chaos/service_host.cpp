@@ -77,12 +77,12 @@ void lock_and_break(coterie::node& node) {
 void write(coterie::node& node, const std::string& id) {
   const auto timeout = below(4) == 0 ? 1ms : 10'000ms;
   const auto account = fmt::format("bank/{}", 1 + below(accounts - 1));
-  coterie::kv_step step;
+  coterie::kv_transaction step;
   step.add("bank/0", -1).add(account, 1).put("receipt/" + id, "").add("transfers", 1);
-  auto done = finish(node.kv().async_change(step), timeout);
+  auto done = finish(node.kv().async_commit(step), timeout);
   note(fmt::format(R"("what": "transfer", "id": "{}", "moves": {{"bank/0": -1, "{}": 1}}, )"
                    R"("outcome": "{}", "at": {}, "revision": {})",
-                   id, account, outcome_of(done.code()), now(), done ? done.value().value() : 0));
+                   id, account, outcome_of(done.code()), now(), done ? done.value().value().revision : 0));
   const coterie::queue_item item{.message = id, .key = id, .group = "host"};
   const auto added = finish(node.open_queue("work").async_add(item), timeout);
   note(fmt::format(R"("what": "add", "id": "{}", "outcome": "{}")", id, outcome_of(added.code())));
@@ -92,11 +92,10 @@ void write(coterie::node& node, const std::string& id) {
 
 int main(int argc, char** argv) {
   if (argc < 5) return 2;
-  coterie::node_options options{.name = "host", .bind = argv[2], .local_home = argv[1]};
-  options.session_ttl = std::chrono::seconds(std::stoi(argv[3]));
-  options.seeds.assign(argv + 4, argv + argc);
-  options.insecure = true;
-  auto node = coterie::node::start(options, coterie::start_terms{.non_voter = true});
+  coterie::node_settings settings;
+  settings.set("name", "host").set("bind", argv[2]).set("data", argv[1]).set("insecure", true).set("non-voter", true);
+  settings.set("session-ttl", std::chrono::seconds(std::stoi(argv[3])));
+  auto node = coterie::node::start(settings.set("seeds", std::vector<std::string>(argv + 4, argv + argc)));
   std::vector<std::jthread> threads;
   const auto repeat = [&](auto action) {
     threads.emplace_back([action](const std::stop_token& stop) mutable {

@@ -56,15 +56,15 @@ TEST_CASE("values without a thread that waits") {
   CHECK_FALSE(got(kv.async_time_left("a")));
   CHECK(got(kv.async_touch("a", 1h)));
   CHECK(got(kv.async_time_left("a")).value() > 50min);
-  CHECK(got(kv.async_put_for("b", "x", 1min)) > second);
+  CHECK(got(kv.async_put_with_ttl("b", "x", 1min)) > second);
   CHECK(got(kv.async_remove("b")));
   CHECK(refusal_of(kv.async_time_left("b")) == errc::not_found);
 
   // Lists and removals of several parts.
   for (int part = 0; part < 3; ++part) {
-    kv_step step;
+    kv_transaction step;
     for (int i = 0; i < 700; ++i) step.put("many/" + std::to_string(700 * part + i), "x");
-    CHECK(got(kv.async_change(step)));
+    CHECK(got(kv.async_commit(step)));
   }
   CHECK(got(there.async_list("many/")).entries.size() == 2'100);
   auto pages = kv.pages("many/");
@@ -75,12 +75,12 @@ TEST_CASE("values without a thread that waits") {
 TEST_CASE("journals and queues without a thread that waits") {
   hosts w(GENERATE(1, 3));
   auto j = w[0].open_journal("j"), there = w[w.size() - 1].open_journal("j");
-  const auto first = got(j.async_enqueue("t", "1", "key"));
-  CHECK(got(j.async_enqueue("t", "1", "key")) == first);
-  const std::vector<std::pair<std::string, std::string>> two{{"t", "2"}, {"t", "3"}};
-  const auto ids = got(j.async_enqueue_all(two));
+  const auto first = got(j.async_append({"t", "1"}, append_options().idempotency_key("key")));
+  CHECK(got(j.async_append({"t", "1"}, append_options().idempotency_key("key"))) == first);
+  const std::vector<journal_item> two{{"t", "2"}, {"t", "3"}};
+  const auto ids = got(j.async_append(two));
   REQUIRE(ids.size() == 2);
-  CHECK(refusal_of(j.async_enqueue(held_lock{"l", 7}, "t", "x")) == errc::lock_lost);
+  CHECK(refusal_of(j.async_append({"t", "x"}, append_options().only_with(held_lock{"l", 7}))) == errc::lock_lost);
   CHECK(got(there.async_wait_visible(patience)));
   CHECK(got(there.async_peek(2)).size() == 2);
   CHECK(got(there.async_read(first, 10)).entries.at(0).id == ids[0]);
@@ -101,10 +101,10 @@ TEST_CASE("journals and queues without a thread that waits") {
   CHECK(refusal_of(there.async_take(0)) == errc::limit);
 
   const std::string long_message(3'000, 'x');
-  CHECK(refusal_of(there.async_enqueue("t", long_message)) == errc::limit);
-  got(j.async_allow(3'000));
-  CHECK(got(there.async_enqueue("t", long_message)) > ids[1]);
-  got(j.async_keep(1h));
+  CHECK(refusal_of(there.async_append({"t", long_message})) == errc::limit);
+  got(j.async_set_max_message_length(3'000));
+  CHECK(got(there.async_append({"t", long_message})) > ids[1]);
+  got(j.async_set_retention(1h));
   got(there.consumer("c").async_reset());
   CHECK(got(there.async_consumers()) == std::vector<std::string>{"c"});
   got(there.async_remove_consumer("c"));
@@ -117,12 +117,12 @@ TEST_CASE("journals and queues without a thread that waits") {
   const auto later = got(q.async_add(more));
   CHECK(got(q.async_remove(later.at(1))));
   {
-    const auto worker = q.work([](auto&&...) { return work_result::failed("no"); });
-    REQUIRE(eventually([&] { return got(q.async_info()).aside; }, 1));
+    const auto worker = q.work([](auto&&...) { return work_result::retry("no"); });
+    REQUIRE(eventually([&] { return got(q.async_details()).dead(); }, 1));
   }
-  CHECK(got(q.async_aside(0, 10)).at(0).id == id);
-  CHECK(got(q.async_retry(id)));
-  CHECK(q.info().length == 2);
+  CHECK(got(q.async_dead_letters(0, 10)).at(0).id == id);
+  CHECK(got(q.async_retry_now(id)));
+  CHECK(q.details().length == 2);
   CHECK(eventually([&] { return !refusal_of(q.async_drop()); }));
 }
 
@@ -313,9 +313,9 @@ TEST_CASE("a call may begin in a callback, end on an executor, and have a functi
 
 TEST_CASE("a page that was cancelled is read again") {
   one_node w;
-  kv_step step;
+  kv_transaction step;
   for (int i = 100; i < 400; ++i) step.put(std::to_string(i), std::string(100, 'x'));
-  REQUIRE(w.n.kv().change(step));
+  REQUIRE(w.n.kv().commit(step));
   auto pages = w.n.kv().pages("", 1);
   REQUIRE(pages.next().size() == 1);
   for (int i = 101, tries = 0; i < 399; ++tries) {

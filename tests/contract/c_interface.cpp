@@ -145,7 +145,7 @@ TEST_CASE("locks, elections and queues from C") {
     while (coterie_stop_requested(stop, 60'000) == 0) continue;
     static_cast<two_languages*>(self)->heard.put("ends");
   };
-  REQUIRE(coterie_stand(w.n, "boss", lead, &w, w.place()) == COTERIE_OK);
+  REQUIRE(coterie_campaign(w.n, "boss", lead, &w, w.place()) == COTERIE_OK);
   CHECK(w.heard.take() == "leads");
   CHECK(shown(coterie_call_item(succeeds(coterie_leader(w.n, "boss")).get(), 0)) == "c=");
   succeeds(coterie_node_passivate(w.n, 0));
@@ -156,7 +156,7 @@ TEST_CASE("locks, elections and queues from C") {
   const auto work = [](void* self, const coterie_item* entry, const coterie_stop*, char* why) {
     two_languages::hear(self, entry);
     std::string_view("no such user").copy(why, 100);
-    return static_cast<int>(entry->value[0] == 'a' ? COTERIE_DONE : COTERIE_REFUSED);
+    return static_cast<int>(entry->value[0] == 'a' ? COTERIE_DONE : COTERIE_REJECT);
   };
   REQUIRE(coterie_queue_work(w.n, "mail", 2, work, &w, w.place()) == COTERIE_OK);
   succeeds(coterie_queue_add(w.n, "mail", "to", "ann", 3, nullptr, "g", 0));
@@ -164,8 +164,8 @@ TEST_CASE("locks, elections and queues from C") {
   CHECK(w.heard.take() == "to=ann");
   CHECK(w.heard.take() == "to=bob");
   const auto queue = w.other.n.open_queue("mail");
-  REQUIRE(eventually([&] { return !queue.aside().empty(); }));
-  CHECK(queue.aside().at(0).error == "no such user");
+  REQUIRE(eventually([&] { return !queue.dead_letters().empty(); }));
+  CHECK(queue.dead_letters().at(0).error == "no such user");
 }
 
 TEST_CASE("a function of C hears of each call once, may wait there, and can't close its node") {

@@ -30,17 +30,17 @@ struct cluster {
     }
     for (const auto& n : nodes) REQUIRE(eventually([&] { return alive(n); }, size));
   }
-  void add(node_options o = {}) {
+  void add(const node_setup& o = {}) {
     const auto seeds = nodes.empty() ? std::vector<std::string>{} : std::vector{nodes[0].address()};
-    nodes.push_back(start_node({static_cast<char>('a' + nodes.size())}, home, seeds, std::move(o)));
+    nodes.push_back(start_node({static_cast<char>('a' + nodes.size())}, home, seeds, o));
   }
   static std::size_t alive(const node& n) {
     const auto all = n.members();
-    return static_cast<std::size_t>(std::ranges::count(all, "alive", &member::state));
+    return static_cast<std::size_t>(std::ranges::count(all, member_state::alive, &member::typed_state));
   }
   static std::size_t voters(const node& n) {
     const auto all = n.members();
-    return static_cast<std::size_t>(std::ranges::count(all, "voter", &member::role));
+    return static_cast<std::size_t>(std::ranges::count(all, member_role::voter, &member::typed_role));
   }
 };
 
@@ -173,7 +173,7 @@ TEST_CASE("who hears no majority gives no value that may be old, unless it shall
 
 TEST_CASE("a node with local caches only neither says nor hears what is removed") {
   cluster w(1);
-  w.add({.local_caches_only = true});
+  w.add({.others = node_settings().local_caches_only()});
   REQUIRE(w.nodes.back().wait_ready(patience));
   REQUIRE(eventually([&] { return w.alive(w.nodes.front()); }, 2));
   const auto load = [](int k) { return k; };
@@ -304,7 +304,7 @@ TEST_CASE("nodes that give a cache other settings say so") {
 TEST_CASE("entries with a mark go on all nodes, and one with its own expiry goes by itself") {
   cluster w(GENERATE(1, 3, 5));
   const auto terms = [](const int& page, const int& space) {
-    entry_terms t{.marks = {"space " + std::to_string(space)}};
+    entry_options t{.marks = {"space " + std::to_string(space)}};
     if (page == 0) t.expire_after = 20ms;
     return t;
   };
@@ -320,10 +320,10 @@ TEST_CASE("entries with a mark go on all nodes, and one with its own expiry goes
     for (int page = 0; page < 30; ++page) c.get(page);
   }
   REQUIRE(eventually([&] { return expired.load(); }, w.size));
-  pages.back().remove_marked("space 1");
+  pages.back().remove_tagged("space 1");
   for (auto& c : pages) {
     CHECK(c.keys().size() == 19);
     CHECK_FALSE(c.contains(15));
   }
-  CHECK_THROWS_WITH(pages[0].remove_marked(""), Catch::Matchers::ContainsSubstring("the tag name is empty"));
+  CHECK_THROWS_WITH(pages[0].remove_tagged(""), Catch::Matchers::ContainsSubstring("the tag name is empty"));
 }

@@ -11,7 +11,7 @@ using namespace coterie::test;
 
 namespace {
 
-constexpr auto much_less_than_usual = 3s;  // than node_options::call_timeout
+constexpr auto much_less_than_usual = 3s;  // than the setting `call-timeout`
 
 template <class F>
 auto time_of(F f) {
@@ -26,7 +26,7 @@ TEST_CASE("calls that wait for their turn end in time, and leave the turn to oth
   hosts w(1);
   auto mine = w[0].locks().get("l");
   auto j = w[0].open_journal("j");
-  j.enqueue("t", "m");
+  j.append({"t", "m"});
   std::promise<void> begun, go;
   std::thread other([&, wait = go.get_future().share()] {
     auto m = w[0].locks().get("l");
@@ -56,7 +56,7 @@ TEST_CASE("calls that wait for their turn end in time, and leave the turn to oth
     mine.unlock();
   }
   other.join();
-  j.enqueue("t", "m");
+  j.append({"t", "m"});
   CHECK(j.process(10, [](auto) { return processed{}; }) == 1);
 }
 
@@ -68,7 +68,7 @@ TEST_CASE("without a majority calls of a thread fail as soon as it wants, and sa
   auto m = n.locks().get("l");
   const call_within limit(200ms);
   CHECK(time_of([&] {
-          const thrown e([&] { j.enqueue("t", "m"); });
+          const thrown e([&] { j.append({"t", "m"}); });
           CHECK((e.code == errc::no_quorum || e.code == errc::indeterminate || e.code == errc::timeout));
           CHECK(e.says("the timeout was 200 ms"));
         }) < much_less_than_usual);

@@ -68,20 +68,20 @@ TEST_CASE("callbacks that bound_executor() refused on a passive node run after a
   const auto watch = w[0].kv().watch("a", {}, on_change, w[0].bound_executor());
   const auto follower = orders.follow(0, on_page, w[0].bound_executor());
   w[0].kv().put("a", "1");
-  orders.enqueue("t", "first");
+  orders.append({"t", "first"});
   REQUIRE(eventually([&] { return refusals.size(); }, 2));
   w[0].activate();
   CHECK(values.take() == "1");
   CHECK(entries.take() == "first");
-  orders.enqueue("t", "second");
+  orders.append({"t", "second"});
   CHECK(entries.take() == "second");
 }
 
-TEST_CASE("async_ask completes with closed on a stopped node") {
+TEST_CASE("async_ask_one completes with closed on a stopped node") {
   mailbox<std::error_code> codes;
   hosts w(1);
   w[0].stop();
-  w[0].messages().async_ask("a", "c", "", [&](std::error_code ec, const std::vector<node_answer>&) { codes.put(ec); });
+  w[0].messages().async_ask_one("a", "c", "").start([&](const auto& r) { codes.put(r.code()); });
   CHECK(codes.take() == errc::closed);
 }
 

@@ -85,17 +85,6 @@ TEST_CASE("close() affects neither other handles, nor copies, nor the stored val
   CHECK(*config<int>(w.n, "number").get() == 3);
 }
 
-TEST_CASE("set() also resets the cache that the headers of 1.0.0 open for the same name") {
-  one_node w;
-  config<int> newer(w.n, "number");
-  auto older = w.n.caches().reference<int>("config/1/number", [] { return 0; }, {.local = true});
-  older.get();
-  newer.set(1);
-  CHECK(older.peek() == nullptr);
-  // That stand-in has another type, as the config of another plugin could.
-  CHECK(code_of([&] { config<int>(w.n, "number").get(); }) == errc::exists);
-}
-
 TEST_CASE("flush_all() makes a config read its value again") {
   one_node w;
   config<int> number(w.n, "number");

@@ -38,7 +38,7 @@ struct contest {
       wait_for_stop(stop);
       --leading;
     };
-    return nodes[i].election("e").stand(lead, "at " + nodes[i].name());
+    return nodes[i].election("e").campaign(lead, "at " + nodes[i].name());
   }
 };
 
@@ -89,7 +89,7 @@ TEST_CASE("a passivated leader gives way without its drain, and stands again whe
 TEST_CASE("a passivation stops the leader though the host's executor runs nothing") {
   mailbox<bool> leads;
   hosts w(1, {.callbacks = [](const auto&) {}, .session_ttl = longest_ttl});
-  const auto candidate = w[0].election("e").stand([&](const held_lock&, const std::stop_token& stop) {
+  const auto candidate = w[0].election("e").campaign([&](const held_lock&, const std::stop_token& stop) {
     leads.put(true);
     wait_for_stop(stop);
     leads.put(false);
@@ -116,7 +116,7 @@ TEST_CASE("a leader writes a fenced checkpoint after stop() has asked it to end"
   mailbox<bool> leads;
   mailbox<std::error_code> written;
   hosts w(2, {.session_ttl = longest_ttl});
-  const auto candidate = w[1].election("e").stand([&](const held_lock& term, const std::stop_token& stop) {
+  const auto candidate = w[1].election("e").campaign([&](const held_lock& term, const std::stop_token& stop) {
     leads.put(true);
     wait_for_stop(stop);
     written.put(code_of([&] { w[1].kv().put("checkpoint", "17", {.only_with = term}); }));
@@ -135,7 +135,7 @@ TEST_CASE("the captures of a term are destroyed with its subscription") {
   for (int i = 0; i < 10; ++i) {
     std::shared_ptr<void> capture(nullptr, [&](void*) { destroyed_by.put(std::this_thread::get_id()); });
     auto candidate =
-        w[0].election("e").stand([&, kept = std::move(capture)](const held_lock&, const std::stop_token& stop) {
+        w[0].election("e").campaign([&, kept = std::move(capture)](const held_lock&, const std::stop_token& stop) {
           leads.put(true);
           wait_for_stop(stop);
         });
@@ -148,7 +148,7 @@ TEST_CASE("the captures of a term are destroyed with its subscription") {
 TEST_CASE("a leader without a majority is told to stop") {
   mailbox<std::string> said;
   hosts w(2, {.session_ttl = 2s});
-  const auto candidate = w[1].election("e").stand([&](const held_lock&, const std::stop_token& stop) {
+  const auto candidate = w[1].election("e").campaign([&](const held_lock&, const std::stop_token& stop) {
     said.put("leads");
     wait_for_stop(stop);
     said.put("stops");
@@ -162,7 +162,7 @@ TEST_CASE("without a quorum, watchers keep the last leader that their node knew"
   mailbox<std::uint64_t> elected, watched;
   hosts w(2, {.session_ttl = longest_ttl});
   auto e = w[1].election("e");
-  const auto candidate = e.stand([&](const held_lock& term, const std::stop_token& stop) {
+  const auto candidate = e.campaign([&](const held_lock& term, const std::stop_token& stop) {
     elected.put(term.fence);
     wait_for_stop(stop);
   });
@@ -188,7 +188,7 @@ TEST_CASE("a candidate stands again after it threw or returned, and may withdraw
   hosts w(1, {.log = [&](const std::string& line) {
             if (line.find("no index") != line.npos) said.put("logged");
           }});
-  own.put(w[0].election("e").stand([&, terms = 0](const held_lock&, const std::stop_token& stop) mutable {
+  own.put(w[0].election("e").campaign([&, terms = 0](const held_lock&, const std::stop_token& stop) mutable {
     if (++terms == 1) throw std::runtime_error("no index");
     if (terms == 2) return;
     std::ignore = own.take();
@@ -205,7 +205,7 @@ TEST_CASE("names that are none, and candidates beyond the limit, are refused") {
   std::vector<subscription> all;
   const auto stand = [&] {
     all.push_back(
-        w[0].election("e" + std::to_string(all.size())).stand([&](const held_lock&, const std::stop_token& stop) {
+        w[0].election("e" + std::to_string(all.size())).campaign([&](const held_lock&, const std::stop_token& stop) {
           ++leaders;
           wait_for_stop(stop);
         }));

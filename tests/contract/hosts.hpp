@@ -14,7 +14,7 @@ struct hosts {
   temporary_directory home;
   std::vector<node> list;
 
-  explicit hosts(std::size_t size, const node_options& o = {}) {
+  explicit hosts(std::size_t size, const node_setup& o = {}) {
     while (list.size() < size) {
       const std::string name{static_cast<char>('a' + list.size())};
       list.push_back(
@@ -27,7 +27,7 @@ struct hosts {
   std::size_t size() const { return list.size(); }
   static std::size_t living(const node& n) {
     std::size_t alive = 0;
-    for (const auto& m : n.members()) alive += m.state == "alive";
+    for (const auto& m : n.members()) alive += m.typed_state() == member_state::alive;
     return alive;
   }
 };

@@ -97,7 +97,7 @@ TEST_CASE("every node's index has all that was acknowledged, and goes on from it
   std::vector<host_index> indexes(c.nodes.size());
   std::set<std::string> all;
   const auto add = [&](node& n, const std::string& word) {
-    n.open_journal("docs").enqueue("doc", word);
+    n.open_journal("docs").append({"doc", word});
     all.insert(word);
   };
   {
@@ -143,7 +143,7 @@ TEST_CASE("an index that has what a restore took back is made anew") {
   const auto add_at = [&](const std::string& name, std::initializer_list<const char*> words) {
     auto n = start_node(name, home, {});
     REQUIRE(n.wait_ready(patience));
-    for (const auto* word : words) n.open_journal("docs").enqueue("doc", word);
+    for (const auto* word : words) n.open_journal("docs").append({"doc", word});
     index_feed feed(n.open_journal("docs"), index.functions(), quick);
     REQUIRE(feed.wait_current(patience));
   };
@@ -170,7 +170,7 @@ TEST_CASE("an index is rebuilt once after a recovery that lost entries it never 
     for (const auto* word : words) {
       index.keep(word);
       all.insert(word);
-      n.open_journal("docs").enqueue("doc", word);
+      n.open_journal("docs").append({"doc", word});
     }
     index_feed feed(n.open_journal("docs"), index.functions(), quick);
     REQUIRE(feed.wait_current(patience));
@@ -195,7 +195,7 @@ TEST_CASE("an index is made anew where the journal does not reach back to it, an
   index.keep("old");
   const auto add = [&](const std::string& word) {
     index.keep(word);
-    journal.enqueue("doc", word);
+    journal.append({"doc", word});
   };
   {
     index_feed feed(journal, index.functions(), quick);
@@ -213,7 +213,7 @@ TEST_CASE("an index is made anew where the journal does not reach back to it, an
     CHECK(feed.progress().failures == 0);
   }
   add("two");
-  journal.keep(1s);
+  journal.set_retention(1s);
   REQUIRE(eventually([&] { return journal.size(); }, 0));
   index_feed feed(journal, index.functions(), quick);
   REQUIRE(feed.wait_current(patience));
@@ -233,8 +233,8 @@ TEST_CASE("an index of an empty journal is rebuilt if the first entries expire b
     rebuild(r);
     if (index.rebuilds > 1) return;
     index.keep("missed");
-    journal.enqueue("doc", "missed");
-    journal.keep(1s);
+    journal.append({"doc", "missed"});
+    journal.set_retention(1s);
     eventually([&] { return journal.size(); }, 0);
   };
   index_feed feed(journal, functions, quick);
@@ -302,7 +302,7 @@ TEST_CASE("what the host's functions throw is told and tried again, and a feed e
   CHECK(ec == errc::bad_argument);
   index.fails = 1'000'000;
   index_feed feed(journal, index.functions(), {.first_pause = 1ms, .longest_pause = 100ms});
-  journal.enqueue("doc", "one");
+  journal.append({"doc", "one"});
   CHECK(eventually([&] { return feed.progress().error; }, "the index is locked"));
   CHECK(eventually([&] { return feed.progress().failures; }, at_least(3)));
   index.fails = 0;
@@ -319,7 +319,7 @@ TEST_CASE("what the host's functions throw is told and tried again, and a feed e
   waits.stop();
   CHECK(waits.progress().state == index_state::stopped);
   CHECK(code_of([&] { std::ignore = waits.wait_current(1s); }) == errc::closed);
-  journal.enqueue("doc", "two");
+  journal.append({"doc", "two"});
   REQUIRE(feed.wait_current(patience));
   CHECK(other.words().empty());
 
@@ -332,7 +332,7 @@ TEST_CASE("what the host's functions throw is told and tried again, and a feed e
 TEST_CASE("a feed may be ended inside its own function, which may use the node") {
   one_node w;
   auto journal = w.n.open_journal("docs");
-  const auto first = journal.enqueue("doc", "zero");
+  const auto first = journal.append({"doc", "zero"});
   mailbox<std::string> said;
   std::unique_ptr<index_feed> feed;
   std::promise<void> made;
@@ -345,11 +345,11 @@ TEST_CASE("a feed may be ended inside its own function, which may use the node")
   };
   feed = std::make_unique<index_feed>(journal, index_functions{[&] { return first; }, add, [](const index_rebuild&) {}},
                                       quick);
-  journal.enqueue("doc", "one");
+  journal.append({"doc", "one"});
   made.set_value();
   for (const auto* word : {"one2", "refused", "ended"}) CHECK(said.take() == word);
   feed.reset();
-  journal.enqueue("doc", "two");
+  journal.append({"doc", "two"});
   CHECK(said.size() == 0);
 }
 
@@ -357,13 +357,13 @@ TEST_CASE("consumers of a host have their own places, and longer messages pass a
   cluster c(GENERATE(as<std::size_t>(), 1, 3, 5));
   auto docs = c.nodes[0].open_journal("docs");
   const std::string text(200'000, 'x');
-  for (auto& n : c.nodes) CHECK(code_of([&] { n.open_journal("docs").enqueue("doc", text); }) == errc::limit);
-  docs.allow(200'000);
-  for (auto& n : c.nodes) n.open_journal("docs").enqueue("doc", text);
-  CHECK(code_of([&] { docs.enqueue("doc", text + "x"); }) == errc::limit);
-  CHECK(code_of([&] { docs.allow(2'000'000); }) == errc::bad_argument);
+  for (auto& n : c.nodes) CHECK(code_of([&] { n.open_journal("docs").append({"doc", text}); }) == errc::limit);
+  docs.set_max_message_length(200'000);
+  for (auto& n : c.nodes) n.open_journal("docs").append({"doc", text});
+  CHECK(code_of([&] { docs.append({"doc", text + "x"}); }) == errc::limit);
+  CHECK(code_of([&] { docs.set_max_message_length(2'000'000); }) == errc::bad_argument);
   std::error_code ec;
-  docs.allow(1, ec);
+  docs.set_max_message_length(1, ec);
   CHECK(ec == errc::bad_argument);
 
   auto here = c.last().open_journal("docs");
@@ -400,7 +400,7 @@ TEST_CASE("a host follows a journal from a position, or from now on, whatever it
   cluster c(GENERATE(as<std::size_t>(), 1, 3, 5));
   auto first = c.nodes[0].open_journal("news");
   auto here = c.last().open_journal("news");
-  const auto start = first.enqueue("t", "0");
+  const auto start = first.append({"t", "0"});
   REQUIRE(here.wait_visible(patience));
   mailbox<std::string> all, late, behind;
   const auto into = [](mailbox<std::string>& to) {
@@ -412,11 +412,11 @@ TEST_CASE("a host follows a journal from a position, or from now on, whatever it
   const auto one = here.follow(0, into(all));
   auto two = here.follow(journal::from_now, into(late));
   const auto three = here.follow(start, into(behind));
-  for (int i = 1; i <= 300; ++i) first.enqueue("t", std::to_string(i));
+  for (int i = 1; i <= 300; ++i) first.append({"t", std::to_string(i)});
   for (int i = 0; i <= 300; ++i) CHECK(all.take() == std::to_string(i));
   for (int i = 1; i <= 300; ++i) CHECK((late.take() == std::to_string(i) && behind.take() == std::to_string(i)));
   two = {};
-  first.enqueue("t", "end");
+  first.append({"t", "end"});
   CHECK((all.take() == "end" && behind.take() == "end"));
   CHECK(late.size() == 0);
   const auto page = here.read(start, 10);
@@ -433,7 +433,7 @@ TEST_CASE("an index that can't take entries says how many it lacks") {
   index_feed feed(docs, index.functions(), quick);
   REQUIRE(feed.wait_current(patience));
   index.fails = 1'000'000;
-  for (int i = 0; i < 20; ++i) c.last().open_journal("docs").enqueue("doc", std::to_string(i));
+  for (int i = 0; i < 20; ++i) c.last().open_journal("docs").append({"doc", std::to_string(i)});
   CHECK(eventually([&] { return feed.progress().behind; }, 20));
   index.fails = 0;
   REQUIRE(feed.wait_current(patience));

@@ -16,7 +16,7 @@ namespace {
 
 [[noreturn]] void break_down() { throw std::runtime_error("out of order"); }
 
-node_options logging_to(mailbox<std::string>& lines) {
+node_setup logging_to(mailbox<std::string>& lines) {
   return {.log = [&lines](const std::string& line) {
     if (line.ends_with("out of order")) lines.put(line);
   }};

@@ -70,9 +70,7 @@ TEST_CASE("a subscriber's gap callback is called when its node has regained the 
     const call_within limit(1s);
     REQUIRE(code_of([&] { std::ignore = w[0].kv().get("k"); }) != std::error_code());
   }
-  node_options o;
-  o.bind = seeds[1];
-  auto returned = start_node("b", w.home, seeds, o);
+  auto returned = start_node("b", w.home, seeds, {.bind = seeds[1]});
   CHECK(heard.take() == "gap");
   returned.messages().publish("news", "after");
   CHECK(heard.take() == "after");
@@ -97,7 +95,7 @@ TEST_CASE("a node logs a subscriber that is too slow for its messages, but not f
       at_least(11'000)));
   w[0].stop();
   REQUIRE(lines.size() == 1);
-  CHECK(lines.take().starts_with(R"(warn  an embedded subscriber of the channel "news" is too slow)"));
+  CHECK(lines.take().starts_with(R"(warning an embedded subscriber of the channel "news" is too slow)"));
 }
 
 TEST_CASE("nobody answers once the subscription has ended, also where the loop is busy") {
@@ -128,7 +126,7 @@ TEST_CASE("who answers may end that in its function, on any executor, and after 
           return std::string();
         },
         on));
-    m.async_ask("a", "once", "", [](std::error_code, const std::vector<node_answer>&) {});
+    m.async_ask_one("a", "once", "").start([](const auto&) {});
     CHECK(ended.take());
     CHECK(code_of([&] { m.ask("a", "once", ""); }) == errc::not_found);
   }
@@ -150,7 +148,7 @@ TEST_CASE("a slow function holds up its own channel alone, and is not called for
       },
       [&](std::function<void()> f) { own.emplace_back(std::move(f)); });
   const auto quick = m.answer("quick", [](const message&) { return std::string("here"); });
-  m.async_ask("a", "slow", "1", [](std::error_code, const std::vector<node_answer>&) {});
+  m.async_ask_one("a", "slow", "1").start([](const auto&) {});
   CHECK(eventually([&] { return called.load(); }, 1));
   const thrown late([&] { m.ask("a", "slow", "2", 50ms); });
   CHECK(late.code == errc::indeterminate);
@@ -158,7 +156,7 @@ TEST_CASE("a slow function holds up its own channel alone, and is not called for
   std::this_thread::sleep_for(50ms);  // The handler's deadline counts from when the request was queued.
   CHECK(m.ask("a", "quick", "") == "here");
   mailbox<std::string> third;
-  m.async_ask("a", "slow", "3", [&](std::error_code, const std::vector<node_answer>& r) { third.put(r.at(0).body); });
+  m.async_ask_one("a", "slow", "3").start([&](auto r) { third.put(r.value()); });
   go.set_value();
   CHECK(third.take() == "done");
   CHECK(called == 2);
@@ -173,7 +171,7 @@ TEST_CASE("inside a callback a question is asked without waiting") {
   const auto one = m.answer("one", [&](const message&) {
     refused.put(code_of([&] { m.ask("a", "two", ""); }));
     refused.put(code_of([&] { m.ask_all("two", ""); }));
-    m.async_ask("", "two", "", [&](std::error_code, const std::vector<node_answer>& r) { heard.put(r.at(0).body); });
+    m.async_ask_all("two", "").start([&](auto r) { heard.put(r.value().at(0).body); });
     return std::string();
   });
   const auto two = m.answer("two", [](const message&) { return std::string("second"); });
@@ -188,10 +186,7 @@ TEST_CASE("inside a callback a question is asked without waiting") {
 }
 
 TEST_CASE("the profile jira has short channels and messages, and leaves caches as they are") {
-  node_options o;
-  o.message_profile = "jira";
-  o.max_channel = 30;
-  hosts w(2, o);
+  hosts w(2, {.others = node_settings().set("message-profile", "jira").set("max-channel", 30)});
   auto& m = w[0].messages();
   mailbox<std::string> heard;
   const auto sub = w[1].messages().listen("ABCdef7890123456789x", [&](const message& x) { heard.put(x.body); });
@@ -201,7 +196,7 @@ TEST_CASE("the profile jira has short channels and messages, and leaves caches a
   CHECK(heard.take() == longest);
   const thrown too_long([&] { m.publish("c", longest + "x"); });
   CHECK(too_long.code == errc::limit);
-  CHECK(too_long.says("200 characters on this node (node_options::message_profile jira), not 201"));
+  CHECK(too_long.says("200 characters on this node (--message-profile jira), not 201"));
   CHECK(code_of([&] { m.publish("ABCdef7890123456789xy", ""); }) == errc::limit);
   CHECK(code_of([&] { m.publish("shop.hints", ""); }) == errc::limit);
   CHECK(code_of([&] { std::ignore = m.listen("shop.hints", [](const message&) {}); }) == errc::limit);
@@ -219,14 +214,12 @@ TEST_CASE("the profile jira has short channels and messages, and leaves caches a
 }
 
 TEST_CASE("a node sends so many messages a second", "[timing]") {
-  node_options o;
-  o.messages_per_second = 3;
-  hosts w(1, o);
+  hosts w(1, {.others = node_settings().set("messages-per-second", 3)});
   auto& m = w[0].messages();
   for (int i = 0; i < 3; ++i) m.publish("c", "x");
   const thrown fourth([&] { m.publish("c", "x"); });
   CHECK(fourth.code == errc::limit);
-  CHECK(fourth.says("at most 3 messages a second (node_options::messages_per_second)"));
+  CHECK(fourth.says("at most 3 messages a second (--messages-per-second)"));
   CHECK(code_of([&] { m.ask_all("c", "x"); }) == errc::limit);
   std::error_code ec = errc::limit;
   CHECK(eventually([&] {
@@ -236,15 +229,10 @@ TEST_CASE("a node sends so many messages a second", "[timing]") {
 }
 
 TEST_CASE("limits that can't be are refused") {
-  temporary_directory home;
-  const auto with = [&](node_options o) {
-    o.bind = "127.0.0.1:0";
-    o.local_home = home.path();
-    return code_of([&] { std::ignore = node::start(std::move(o)); });
-  };
-  CHECK(with({.max_channel = 0}) == errc::bad_argument);
-  CHECK(with({.max_channel = 256}) == errc::bad_argument);
-  CHECK(with({.max_body = 0}) == errc::bad_argument);
-  CHECK(with({.max_body = 1'000'001}) == errc::bad_argument);
-  CHECK(with({.message_profile = "confluence"}) == errc::bad_argument);
+  const auto with = [](const char* name, auto value) { return code_of([&] { node_settings().set(name, value); }); };
+  CHECK(with("max-channel", 0) == errc::bad_argument);
+  CHECK(with("max-channel", 256) == errc::bad_argument);
+  CHECK(with("max-body", 0) == errc::bad_argument);
+  CHECK(with("max-body", 1'000'001) == errc::bad_argument);
+  CHECK(with("message-profile", "confluence") == errc::bad_argument);
 }

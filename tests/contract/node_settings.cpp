@@ -14,12 +14,12 @@ using namespace coterie::test;
 static_assert(sizeof(node_settings) == sizeof(void*));
 static_assert(COTERIE_VERSION_NUMBER >= 500);
 
-TEST_CASE("node_settings starts a node that shares a key with one from node_options") {
+TEST_CASE("a node with key-data joins one that reads the same key from a file") {
   const temporary_directory home;
   const std::string key(64, 'a');
   std::ofstream(home.path() / "key") << key << '\n';
   std::filesystem::permissions(home.path() / "key", std::filesystem::perms::owner_read);
-  auto a = start_node("a", home, {}, {.key_file = home.path() / "key"});
+  auto a = start_node("a", home, {}, {.others = node_settings().set("key", home.path() / "key")});
   REQUIRE(a.wait_ready(patience));
 
   mailbox<std::string> lines;
@@ -28,7 +28,7 @@ TEST_CASE("node_settings starts a node that shares a key with one from node_opti
   settings.set("name", "replaced").set("bind", "127.0.0.1:0").set("data", home.path() / "b");
   settings.set("seeds", {a.address()}).set("tag", {{"zone", "b"}}).set("key-data", key);
   settings.set("session-ttl", 90s).set("call-timeout", 60s).set("standbys", 2).set("no-busy-wait", true);
-  settings.on_log([&](const std::string& line) { lines.put(line); });
+  settings.on_log_message([&](log_severity, const std::string& line) { lines.put(line); });
   settings.run_callbacks_on([&](const std::function<void()>& f) {
     ++executed;
     std::thread(f).detach();
@@ -94,7 +94,7 @@ TEST_CASE("a file, the environment and set() apply in the order of their calls")
 
   mailbox<std::string> warnings;
   node_settings settings;
-  settings.on_log([&](const std::string& line) {
+  settings.on_log_message([&](log_severity, const std::string& line) {
     if (line.find("only to the CLI") != line.npos) warnings.put(line);
   });
   settings.set("tag", "from=default").set("shared-home", home.path()).read_file(file);

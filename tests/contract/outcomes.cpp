@@ -33,7 +33,7 @@ TEST_CASE("changes that are said not to be done for lack of a majority are not t
     const call_within limit(100ms);
     const auto name = "x" + std::to_string(put.size());
     put[name] = code_of([&] { n.kv().put(name, "v"); });
-    appended[name] = code_of([&] { j.enqueue("t", name); });
+    appended[name] = code_of([&] { j.append({"t", name}); });
     scheduled[name] = code_of([&] { n.jobs().schedule_job(name, {.runner = "r", .when = interval{1h, {}}}); });
     return was_not_done(put[name]) && was_not_done(appended[name]) && was_not_done(scheduled[name]);
   }));

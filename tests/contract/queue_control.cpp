@@ -16,7 +16,7 @@ entry_ids ids_in(const std::vector<entry_status>& entries) {
 }
 
 // The options must not be mistaken for a completion token.
-static_assert(std::is_same_v<decltype(std::declval<queue&>().async_add(queue_item(), std::declval<enqueue_options&>())),
+static_assert(std::is_same_v<decltype(std::declval<queue&>().async_add(queue_item(), std::declval<add_options&>())),
                              async_call<std::uint64_t>>);
 
 /// A queue that keeps results, with a worker whose handlers return only when the test provides an outcome.
@@ -58,7 +58,7 @@ TEST_CASE_METHOD(controlled_queue, "a producer waits for the result of an entry 
   q.set_controls({.max_concurrency = 3, .rate_limit = 50, .rate_period = 2s, .handler_timeout = 2h});
   CHECK(host.n.open_queue("q", queue_options{.attempts = 2}).details().controls ==
         queue_controls{true, 3, 50, 2s, 2h, 1h});
-  const auto id = q.add({.message = raw}, {.traceparent = trace, .binary = true});
+  const auto id = q.add({.message = raw}, add_options().traceparent(trace).binary());
   CHECK(code_of([&] { q.wait(id, 1ms); }) == errc::timeout);
   CHECK(code_of([&] { q.wait(id + 1, patience); }) == errc::not_found);
   CHECK(status(id).state == entry_state::ready);
@@ -102,7 +102,8 @@ TEST_CASE_METHOD(controlled_queue, "a cancelled entry blocks its group until its
 }
 
 TEST_CASE_METHOD(controlled_queue, "a handler timeout counts as an attempt") {
-  const auto id = host.n.open_queue("q", queue_options{.attempts = 1}).add({.type = "slow"}, {.handler_timeout = 20ms});
+  const auto id =
+      host.n.open_queue("q", queue_options{.attempts = 1}).add({.type = "slow"}, add_options().handler_timeout(20ms));
   CHECK(eventually([&] { return q.details().timed_out; }, 1));
   outcomes.put(work_result::done());
   CHECK(q.wait(id, patience).state == entry_state::dead);
@@ -135,8 +136,8 @@ TEST_CASE_METHOD(controlled_queue, "a transaction that completes an entry is app
   auto kv = host.n.kv();
   const auto id = q.add({.message = "pay"});
   const auto delivery = deliveries.take().first;
-  kv_transaction txn = kv_step().add("balance", 5);
-  txn.append("audit", "paid", "payment").enqueue("mail", {.message = "receipt"});
+  auto txn = kv_transaction().add("balance", 5);
+  txn.append_to_journal("audit", {.type = "payment", .message = "paid"}).add_to_queue("mail", {.message = "receipt"});
   txn.complete(delivery, "ok").if_current(delivery);
   CHECK(!kv.commit(kv_transaction(txn).if_revision("balance", 99)));
   std::error_code ec;

@@ -129,7 +129,7 @@ TEST_CASE_METHOD(retrying_queue, "a search finds entries by the causes of their 
       std::throw_with_nested(std::runtime_error("fetch failed"));
     }
   });
-  REQUIRE(eventually([&] { return q.info().dead(); }, ids.size()));
+  REQUIRE(eventually([&] { return q.details().dead(); }, ids.size()));
   q.pause();
   const auto found = q.entries({.search = "econnrefused"}, 0, 1'000);
   CHECK(found.size() == 100);
@@ -148,7 +148,7 @@ TEST_CASE_METHOD(retrying_queue, "add_if_absent reports an idempotency key that 
     CHECK((again.duplicate && again.id == first.id));
   CHECK(q.release_key("k"));
   CHECK(!q.add_if_absent(item, add_options().attempts(2)).duplicate);
-  CHECK(q.info().length == 2);
+  CHECK(q.details().length == 2);
 }
 
 TEST_CASE_METHOD(retrying_queue, "add_options apply to every form of add") {

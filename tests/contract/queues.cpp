@@ -83,18 +83,17 @@ struct takings : mailbox<taking> {
 
 work_result until_stopped(const queue_entry&, const std::stop_token& stop) {
   wait_for_stop(stop);
-  return work_result::failed("stopped");
+  return work_result::retry("stopped");
 }
 
-bool comes_to(const queue& q, std::uint64_t queue_info::*count, std::uint64_t n,
-              call_site caller = call_site::current()) {
+bool comes_to(const queue& q, auto count, std::uint64_t n, call_site caller = call_site::current()) {
   // It keeps waiting while the count approaches n, because thousands of entries take long under a sanitizer.
   auto distance = ~std::uint64_t{0};
   const auto approaches = [&](std::uint64_t now) {
     const auto left = std::max(now, n) - std::min(now, n);
     return left < std::exchange(distance, std::min(left, distance));
   };
-  while (distance != 0) eventually([&] { return q.info().*count; }, approaches, patience, caller);
+  while (distance != 0) eventually([&] { return std::invoke(count, q.details()); }, approaches, patience, caller);
   return true;
 }
 
@@ -130,8 +129,8 @@ void no_entry_waits_behind_a_long_one(cluster& w) {
     CHECK((w.size() == 1 || !busy.contains(t.node)));
   }
   REQUIRE(comes_to(q, &queue_info::done, 20));
-  const auto info = w.list.back().open_queue(w.name).info();
-  CHECK((info.length == 0 && info.taken == places - 1 && info.added == 19 + places && info.rate > 0));
+  const auto info = w.list.back().open_queue(w.name).details();
+  CHECK((info.length == 0 && info.active() == places - 1 && info.added == 19 + places && info.rate > 0));
 }
 
 void urgent_entries_starve_no_other(cluster& w) {
@@ -155,7 +154,7 @@ void failures_outlive_rolling_restarts(cluster& w) {
   std::vector<subscription> workers;
   for (auto& n : w.list) {
     const auto fail_once = [](const queue_entry& e, const std::stop_token& stop, const progress&) {
-      return e.attempt == 1 ? work_result::failed("no " + e.message) : until_stopped(e, stop);
+      return e.attempt == 1 ? work_result::retry("no " + e.message) : until_stopped(e, stop);
     };
     workers.push_back(n.open_queue(w.name).work(fail_once, 100));
   }
@@ -173,7 +172,7 @@ void failures_outlive_rolling_restarts(cluster& w) {
   CHECK(std::equal(second.begin(), second.end(), ids.begin(), ids.end()));
   const auto q = w[0].open_queue(w.name);
   REQUIRE(comes_to(q, &queue_info::done, many));
-  CHECK((q.info().failed == many && q.info().bytes == 0 && taken.size() == 0));
+  CHECK((q.details().failed == many && q.details().bytes == 0 && taken.size() == 0));
 }
 
 void a_full_queue_refuses(cluster& w) {
@@ -183,15 +182,15 @@ void a_full_queue_refuses(cluster& w) {
   w[0].open_queue(w.name, options);
   auto q = w.list.back().open_queue(w.name);
   CHECK(thrown([&] { q.add({.message = std::string(100'001, 'x')}); }).says("is full"));
-  CHECK(q.info().warning.empty());
+  CHECK(q.details().warning.empty());
   const auto ids = q.add(numbered(1'999));
   CHECK(code_of([&] { q.add(numbered(2)); }) == errc::limit);
   const auto last = q.add({.key = "last"});
   CHECK(code_of([&] { q.add({.message = "more"}); }) == errc::limit);
   CHECK(q.add({.key = "last"}) == last);
-  const auto info = q.info();
-  CHECK((info.options == options && info.length == 2'000 && info.due == 2'000 && !info.warning.empty()));
-  CHECK(eventually([&] { return q.info().oldest > 0ms; }));
+  const auto info = q.details();
+  CHECK((info.options == options && info.length == 2'000 && info.ready() == 2'000 && !info.warning.empty()));
+  CHECK(eventually([&] { return q.details().oldest > 0ms; }));
 
   CHECK(mutex.held());
   CHECK_FALSE(code_of([&] { w[0].open_queue("other").add({.message = "room"}); }));
@@ -215,8 +214,8 @@ void groups_keep_their_order(cluster& w) {
     if (++count > 1) overlapped = true;
     std::this_thread::yield();
     --count;
-    if (e.id == stuck[0]) return work_result::failed("not now", 1h);
-    return e.id % 7 == 0 && e.attempt < 3 ? work_result::failed("again") : work_result::done();
+    if (e.id == stuck[0]) return work_result::retry("not now", 1h);
+    return e.id % 7 == 0 && e.attempt < 3 ? work_result::retry("again") : work_result::done();
   });
   std::map<std::string, std::vector<std::uint64_t>> expected{{"0", {stuck[0]}}}, seen;
   for (std::size_t i = 0; i < ids.size(); ++i)
@@ -228,8 +227,8 @@ void groups_keep_their_order(cluster& w) {
     }
   CHECK((seen == expected));
   REQUIRE(comes_to(q, &queue_info::done, ids.size()));
-  REQUIRE(comes_to(q, &queue_info::later, 1));
-  CHECK((q.info().behind == 1 && q.info().length == 2 && taken.size() == 0 && !overlapped));
+  REQUIRE(comes_to(q, &queue_info::delayed, 1));
+  CHECK((q.details().blocked() == 1 && q.details().length == 2 && taken.size() == 0 && !overlapped));
   CHECK(q.remove(stuck[0]));
   CHECK(taken.take().id == stuck[1]);
 }
@@ -244,7 +243,7 @@ void keys_add_once(cluster& w) {
   const auto first = taken.take();
   CHECK((first.message == "first" && first.key == "k"));
   REQUIRE(comes_to(q, &queue_info::done, 3));
-  CHECK((there.add({.key = "k"}) == id && q.info().added == 3));
+  CHECK((there.add({.key = "k"}) == id && q.details().added == 3));
 
   auto brief = w[0].open_queue("brief", queue_options{.key_window = 20ms});
   const auto other = brief.add({.key = "k"});
@@ -255,20 +254,20 @@ void keys_add_once(cluster& w) {
 void absolute_times_and_long_backoffs_hold(cluster& w) {
   takings taken;
   auto q = w.list.back().open_queue(w.name, queue_options{.pause = 24h});
-  CHECK(q.info().options.longest_pause == 24h);
+  CHECK(q.details().options.longest_pause == 24h);
   CHECK(code_of([&] { w[0].open_queue(w.name, queue_options{.pause = 24h, .longest_pause = 1min}); }) ==
         errc::bad_argument);
 
   const auto now = std::chrono::floor<ms>(std::chrono::system_clock::now());
-  const auto id = q.add({.message = "tomorrow", .delay = not_before(now + 24h)});
+  const auto id = q.add({.message = "tomorrow"}, add_options().not_before(now + 24h));
   CHECK(q.entry(id)->due == now + 24h);
-  q.add({.message = "past", .delay = not_before(wall_time())});
-  q.add({.message = "soon", .delay = not_before(now + 50ms)});
+  q.add({.message = "past"}, add_options().not_before(wall_time()));
+  q.add({.message = "soon"}, add_options().not_before(now + 50ms));
   const auto worker =
       q.work(taken.by(0, [](const queue_entry&, const std::stop_token&) { return work_result::done(); }));
   CHECK(taken.take().message == "past");
   CHECK(taken.take().message == "soon");
-  CHECK(q.info().later == 1);
+  CHECK(q.details().delayed() == 1);
 }
 
 void nothing_comes_early(cluster& w) {
@@ -277,12 +276,12 @@ void nothing_comes_early(cluster& w) {
   q.add({.message = "expired", .expires = 1ms});
   q.add({.message = "next year", .delay = 365 * 24h});
   q.add({.message = "soon", .delay = 5ms});
-  REQUIRE(comes_to(q, &queue_info::later, 1));
+  REQUIRE(comes_to(q, &queue_info::delayed, 1));
   const auto worker = q.work(taken.by(0, [](const queue_entry& e, const std::stop_token&) {
-    return e.message == "soon" ? work_result::done() : work_result::failed("no");
+    return e.message == "soon" ? work_result::done() : work_result::retry("no");
   }));
   CHECK(taken.take().message == "soon");
-  CHECK(q.info().expired == 1);
+  CHECK(q.details().expired == 1);
 
   auto before = steady::now();
   q.add({.message = "fails", .delay = 100ms});
@@ -292,8 +291,8 @@ void nothing_comes_early(cluster& w) {
     CHECK((t.message == "fails" && t.attempt == ++attempt));
     CHECK(t.at - std::exchange(before, t.at) >= least);
   }
-  REQUIRE(comes_to(q, &queue_info::aside, 1));
-  CHECK((q.info().later == 1 && q.info().failed == 4 && taken.size() == 0));
+  REQUIRE(comes_to(q, &queue_info::dead, 1));
+  CHECK((q.details().delayed() == 1 && q.details().failed == 4 && taken.size() == 0));
 }
 
 void what_failed_is_aside(cluster& w) {
@@ -302,35 +301,35 @@ void what_failed_is_aside(cluster& w) {
   const auto ids = q.add(std::vector<queue_item>{{.type = "refused"}, {.type = "failed"}, {.type = "odd"}});
   auto worker =
       w.list.back().open_queue(w.name).work([](const queue_entry& e, const std::stop_token&, const progress&) {
-        if (e.type == "refused") return work_result::refused(std::string(999, 'x') + "\u00e4");
-        if (e.attempt == 1) return work_result::failed("first", -1ms);
+        if (e.type == "refused") return work_result::reject(std::string(999, 'x') + "\u00e4");
+        if (e.attempt == 1) return work_result::retry("first", -1ms);
         if (e.type == "odd") throw 1;
         throw std::runtime_error("second, after " + e.error);
       });
-  REQUIRE(comes_to(q, &queue_info::aside, 3));
+  REQUIRE(comes_to(q, &queue_info::dead, 3));
   worker = {};
-  const auto aside = q.aside();
+  const auto aside = q.dead_letters();
   REQUIRE(aside.size() == 3);
   CHECK((aside[0].id == ids[0] && aside[0].type == "refused" && aside[0].attempt == 1));
   CHECK(aside[0].error == std::string(999, 'x'));
   CHECK((aside[1].error == "second, after first" && aside[1].attempt == 2 && !aside[2].error.empty()));
-  CHECK((q.aside(ids[0], 1).size() == 1 && q.aside(ids[0], 1).at(0).id == ids[1]));
+  CHECK((q.dead_letters(ids[0], 1).size() == 1 && q.dead_letters(ids[0], 1).at(0).id == ids[1]));
 
   CHECK(q.remove(ids[0]));
-  CHECK_FALSE((q.remove(ids[0]) || q.retry(ids[0])));
+  CHECK_FALSE((q.remove(ids[0]) || q.retry_now(ids[0])));
   worker = q.work(taken.by(0, until_stopped));
-  CHECK(q.retry(ids[1]));
+  CHECK(q.retry_now(ids[1]));
   const auto again = taken.take();
   CHECK((again.id == ids[1] && again.attempt == 1));
-  CHECK_FALSE(q.retry(ids[1]));
+  CHECK_FALSE(q.retry_now(ids[1]));
   CHECK(code_of([&] { q.remove(ids[1]); }) == errc::held);
   CHECK(code_of([&] { q.drop(); }) == errc::held);
 
   worker = {};
-  REQUIRE((comes_to(q, &queue_info::taken, 0) && comes_to(q, &queue_info::places, 0)));
+  REQUIRE((comes_to(q, &queue_info::active, 0) && comes_to(q, &queue_info::places, 0)));
   CHECK(q.drop());
   CHECK_FALSE(q.drop());
-  CHECK((q.info().length == 0 && q.info().options == queue_options() && q.aside().empty()));
+  CHECK((q.details().length == 0 && q.details().options == queue_options() && q.dead_letters().empty()));
   worker = q.work(taken.by(0));
   const auto id = q.add({.type = "new"});
   const auto fresh = taken.take();
@@ -350,7 +349,7 @@ void a_backlog_comes_whole(cluster& w) {
   std::vector<std::uint64_t> ids;
   while (ids.size() < items.size())
     for (const auto id : q.add(std::span(items).subspan(ids.size(), per_add))) ids.push_back(id);
-  const auto refuse = [](const queue_entry&, const std::stop_token&) { return work_result::refused("no"); };
+  const auto refuse = [](const queue_entry&, const std::stop_token&) { return work_result::reject("no"); };
   const auto worker = w.list.back().open_queue(w.name).work(taken.by(0, refuse), 50);
   std::map<std::uint64_t, taking> by_fence;
   for (std::size_t i = 0; i < ids.size(); ++i) {
@@ -361,9 +360,9 @@ void a_backlog_comes_whole(cluster& w) {
   for (const auto& [fence, t] : by_fence) right += t.id == ids[right] && t.message == items[right].message;
   CHECK(right == ids.size());
 
-  REQUIRE(comes_to(q, &queue_info::aside, ids.size()));
+  REQUIRE(comes_to(q, &queue_info::dead, ids.size()));
   right = 0;
-  for (const auto& e : q.aside(0, 3'000)) right += e.id == ids.at(right) && e.message == items[right].message;
+  for (const auto& e : q.dead_letters(0, 3'000)) right += e.id == ids.at(right) && e.message == items[right].message;
   CHECK(right == ids.size());
 }
 
@@ -385,7 +384,7 @@ void ends_hand_back(cluster& w) {
   CHECK(comes_to_node(w.size() - 1));
 
   last.passivate(0ms);
-  REQUIRE(comes_to(q, &queue_info::due, 1));
+  REQUIRE(comes_to(q, &queue_info::ready, 1));
   CHECK(taken.size() == 0);
   last.activate();
   CHECK(comes_to_node(w.size() - 1));
@@ -394,7 +393,7 @@ void ends_hand_back(cluster& w) {
   here = work_on(0);
   last.stop();
   CHECK(comes_to_node(0));
-  CHECK(q.info().failed == 0);
+  CHECK(q.details().failed == 0);
   last = w.start(w.size() - 1);
   REQUIRE(last.wait_ready(patience));
 }
@@ -420,10 +419,10 @@ void a_refused_lock_uses_no_attempt(cluster& w) {
     q.add({.message = message});
     taken.take();
   }
-  REQUIRE(comes_to(q, &queue_info::aside, 1));
+  REQUIRE(comes_to(q, &queue_info::dead, 1));
   std::jthread drain([&] { w[0].passivate(patience); });
-  CHECK(comes_to(q, &queue_info::taken, 0));
-  CHECK((q.info().due == 2 && q.info().aside == 2));
+  CHECK(comes_to(q, &queue_info::active, 0));
+  CHECK((q.details().ready() == 2 && q.details().dead() == 2));
   held.unlock();
   drain.join();
   w[0].activate();
@@ -436,8 +435,8 @@ void entries_outlive_a_crash_of_all(cluster& w) {
   auto q = w[0].open_queue(w.name, options);
   const auto refused = q.add({.key = "k"});
   {
-    const auto worker = q.work([](const auto&, const auto&, const auto&) { return work_result::refused("no"); });
-    REQUIRE(comes_to(q, &queue_info::aside, 1));
+    const auto worker = q.work([](const auto&, const auto&, const auto&) { return work_result::reject("no"); });
+    REQUIRE(comes_to(q, &queue_info::dead, 1));
   }
   REQUIRE(comes_to(q, &queue_info::places, 0));
   q.add({.delay = 1h});
@@ -447,9 +446,9 @@ void entries_outlive_a_crash_of_all(cluster& w) {
   w.start_all();
 
   q = w.list.back().open_queue(w.name);
-  const auto info = q.info();
-  CHECK((info.options == options && info.due == 1 && info.behind == 19 && info.later == 1));
-  CHECK((q.aside().at(0).error == "no" && q.add({.key = "k"}) == refused));
+  const auto info = q.details();
+  CHECK((info.options == options && info.ready() == 1 && info.blocked() == 19 && info.delayed() == 1));
+  CHECK((q.dead_letters().at(0).error == "no" && q.add({.key = "k"}) == refused));
   const auto workers = taken.on_all(w, 2);
   for (std::size_t i = 0; i < ids.size(); ++i) {
     const auto t = taken.take();
@@ -482,26 +481,26 @@ void entries_wait_for_the_executor(cluster& w) {
   auto worker = q.work(taken.by(0), 2, by_hand);
   const auto ids = q.add(numbered(3));
   const auto first = turns.take(), second = turns.take();
-  CHECK((q.info().taken == 2 && taken.size() == 0 && turns.size() == 0));
+  CHECK((q.details().active() == 2 && taken.size() == 0 && turns.size() == 0));
   first();
   CHECK((taken.size() == 1 && taken.take().id == ids[0]));
   const auto third = turns.take();
 
   worker = {};
-  REQUIRE(comes_to(q, &queue_info::due, 2));
+  REQUIRE(comes_to(q, &queue_info::ready, 2));
   second();
   third();
   worker = q.work(taken.by(0), 1, by_hand);
   const auto fourth = turns.take();
   w[0].passivate(0ms);
-  REQUIRE(comes_to(q, &queue_info::due, 2));
+  REQUIRE(comes_to(q, &queue_info::ready, 2));
   fourth();
-  CHECK((taken.size() == 0 && q.info().failed == 0));
+  CHECK((taken.size() == 0 && q.details().failed == 0));
 
   worker = q.work(taken.by(0), 1, [](const turn&) { throw std::runtime_error("no threads"); });
   w[0].activate();
-  REQUIRE(comes_to(q, &queue_info::aside, 2));
-  CHECK(q.aside().at(0).error.ends_with("no threads"));
+  REQUIRE(comes_to(q, &queue_info::dead, 2));
+  CHECK(q.dead_letters().at(0).error.ends_with("no threads"));
 }
 
 void a_handler_tells_and_waits(cluster& w) {
@@ -514,18 +513,18 @@ void a_handler_tells_and_waits(cluster& w) {
     codes.put(code_of([&] { w[0].stop(); }));
     for (int i = 1; i <= 100'000; ++i) tell(std::to_string(i));
     std::ignore = own.take();
-    return stop.stop_requested() ? work_result::done() : work_result::refused("no stop");
+    return stop.stop_requested() ? work_result::done() : work_result::reject("no stop");
   });
   const auto id = q.add({.message = "m"});
   CHECK_FALSE(codes.take());
   CHECK(codes.take() == errc::in_callback);
   CHECK(eventually([&] {
-    const auto here = q.info().here;
+    const auto here = q.details().here;
     return here.size() == 1 && here[0].id == id && here[0].progress == "100000";
   }));
   own.put(std::move(worker));
   CHECK(comes_to(q, &queue_info::done, 1));
-  CHECK(eventually([&] { return kept.use_count() == 1 && q.info().here.empty(); }));
+  CHECK(eventually([&] { return kept.use_count() == 1 && q.details().here.empty(); }));
 }
 
 void ends_wait_for_handlers(cluster& w) {
@@ -571,7 +570,7 @@ void nonsense_is_refused(cluster& w) {
   CHECK(refusal(numbered(10'001)) == errc::limit);
   CHECK(refusal(numbered(25, {.message = std::string((1U << 20) - 2, 'm')})) == errc::limit);
   CHECK_FALSE(refusal({}));
-  CHECK_FALSE((q.retry(1) || q.remove(1) || q.drop() || q.info().added > 0));
+  CHECK_FALSE((q.retry_now(1) || q.remove(1) || q.drop() || q.details().added > 0));
 
   const auto refusal_of_work = [&](const work_handler& f, std::uint32_t n) { return (void(q.work(f, n, {}, ec)), ec); };
   CHECK(refusal_of_work({}, 1) == errc::bad_argument);

@@ -1,4 +1,4 @@
-// The effect of each standard form that supersedes an older one, and the rounding of durations and times.
+// The effect of the options of calls, of typed results, and of the rounding of durations and times.
 #include <atomic>
 #include <chrono>
 #include <string>
@@ -17,9 +17,7 @@
 using namespace coterie;
 using namespace coterie::test;
 
-static_assert(std::is_convertible_v<kv_step, kv_transaction> && std::is_same_v<start_options, start_terms> &&
-              std::is_same_v<job_options, job_terms> && std::is_same_v<entry_options, entry_terms>);
-static_assert(COTERIE_RETRY == 1 && COTERIE_TRY_AGAIN == 1 && COTERIE_REJECT == 2 && COTERIE_REFUSED == 2);
+static_assert(COTERIE_RETRY == 1 && COTERIE_REJECT == 2);
 
 static_assert(ms(any_duration(1ns)) == 1ms && ms(any_duration(-1ns)) == -1ms && ms(any_duration(0ns)) == 0ms);
 static_assert(ms(any_duration(1.5s)) == 1'500ms && ms(any_duration(2'000us)) == 2ms);
@@ -182,7 +180,7 @@ TEST_CASE("a transaction applies add_options to their own entry") {
   const auto due = std::chrono::system_clock::now() + 1h;
   const auto options = add_options().attempts(3).not_before(any_time(due)).handler_timeout(any_duration(1.5s)).binary();
   const auto txn = kv_transaction()
-                       .enqueue("q", {})
+                       .add_to_queue("q", {})
                        .put("a", "1")
                        .add_to_queue("q", {.message = "\xff"}, options)
                        .add_to_queue("q", {});

@@ -19,28 +19,28 @@ from nodes import check, finish, skip  # noqa: E402
 DOCS = ROOT / "docs"
 CONFIGURATION = ROOT / "tools/mkdocs.yml"
 
-# A class of the C++ reference -> members that it must list, and older forms that it must not list.
+# A class of the C++ reference -> members that it must list, and internal ones that it must not list.
 MEMBERS = {
-    "node": ("start accepting_requests data_directory wait_ready open_queue async_health", "gate local_home"),
-    "node_settings": ("set on_log_message", "on_log"),
-    "queue": ("add work details retry_now dead_letters async_add", "info retry aside async_info"),
-    "queue_info": ("length ready dead", "due aside"),
+    "node": ("start accepting_requests data_directory wait_ready open_queue async_health", ""),
+    "node_settings": ("set on_log_message", ""),
+    "queue": ("add work details retry_now dead_letters async_add", ""),
+    "queue_info": ("length ready dead", "ready_ dead_"),
     "work_result": ("done retry reject postpone", ""),
-    "journal": ("append async_append set_retention process", "enqueue keep allow items"),
+    "journal": ("append async_append set_retention process", ""),
     "index_feed": ("rebuild wait_current", ""),
-    "kv_store": ("put put_with_ttl commit", "put_for change"),
-    "kv_transaction": ("add_to_queue append_to_journal only_with", "enqueue append"),
-    "job_service": ("register_runner schedule_job set_concurrency", "set_places"),
+    "kv_store": ("put put_with_ttl commit", ""),
+    "kv_transaction": ("add_to_queue append_to_journal only_with", ""),
+    "job_service": ("register_runner schedule_job set_concurrency", ""),
     "job_options": ("tags keep", ""),
-    "lock_service": ("get semaphore", "async_acquire"),
+    "lock_service": ("get semaphore", ""),
     "cluster_mutex": ("lock guard async_lock", ""),
     "cache_manager": ("get local remove", ""),
-    "cache": ("get remove_tagged", "remove_marked"),
-    "election": ("campaign", "stand"),
-    "messenger": ("ask async_ask_one", "async_ask"),
-    "member": ("name typed_state", "state role"),
+    "cache": ("get remove_tagged", ""),
+    "election": ("campaign", ""),
+    "messenger": ("ask async_ask_one", ""),
+    "member": ("name typed_state", "state_ role_"),
 }
-NEVER_SHOWN = r"\b(node_options|start_options|\w+_terms|enqueue_options|enqueue\(|kv_step|inexact_duration|detail::|COTERIE_DEPRECATED|Older name)"
+NEVER_SHOWN = r"\b(inexact_duration|detail::)"
 
 
 def check_lists(pages: set[pathlib.Path]) -> None:
@@ -56,14 +56,14 @@ def check_lists(pages: set[pathlib.Path]) -> None:
 
 def check_cpp_reference(site: pathlib.Path) -> None:
     reference = site / "reference/cpp-api"
-    for name, (standard, older) in MEMBERS.items():
+    for name, (public, internal) in MEMBERS.items():
         pages = reference.glob(f"*coterie_1_1{name.replace('_', '__')}-members.html")
         listed = {member for page in pages for member in re.findall(r'<td class="entry"><a [^>]*>(\w+)</a>', page.read_text())}
-        wrong = set(standard.split()) - listed | set(older.split()) & listed
-        check(f"the C++ reference has only the standard forms of {name}", not wrong, wrong)
+        wrong = set(public.split()) - listed | set(internal.split()) & listed
+        check(f"the C++ reference has only the public members of {name}", not wrong, wrong)
     texts = {page.name: html.unescape(re.sub(r"<[^>]*>", "", page.read_text())) for page in reference.glob("*.html")}
     shown = {(name, word) for name, text in texts.items() for word in re.findall(NEVER_SHOWN, text)}
-    check("the C++ reference mentions no older type and no internals", not shown, shown)
+    check("the C++ reference mentions no internals", not shown, shown)
     item = texts.get("structcoterie_1_1queue__item.html", "")
     check("a comment that follows a trailing one describes its own member", re.search(r"key \{\}\s+The idempotency key", item), item)
     check("its main page shows the plugin", "class catalogue_plugin" in texts.get("index.html", ""))

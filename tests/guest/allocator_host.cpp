@@ -26,24 +26,15 @@ bool configure_openssl() {
 int main(int count, char** words) try {
   if (count != 5) return 2;
   const std::filesystem::path folder = words[1];
-  coterie::node_options first, second;
-  first.name = "a";
-  first.bind = words[2];
-  first.http = words[3];
-  first.local_home = folder / "a";
-  first.bootstrap_single = true;
-  first.key_file = second.key_file = folder / "cluster.key";
-  first.session_ttl = second.session_ttl = first.call_timeout = second.call_timeout = std::chrono::seconds(60);
-  second.name = "b";
-  second.bind = "127.0.0.1:0";
-  second.seeds = {first.bind};
-  second.local_home = folder / "b";
-  coterie::start_terms terms;
-  terms.api = words[4];
-  terms.api_certificate = folder / "api.pem";
-  terms.api_certificate_key = folder / "api.key";
+  coterie::node_settings first;
+  first.set("key", folder / "cluster.key").set("session-ttl", "60s").set("call-timeout", "60s");
+  auto second = first;
+  first.set("name", "a").set("bind", words[2]).set("data", folder / "a").set("bootstrap", "single");
+  first.set("http", words[3]).set("api", words[4]);
+  first.set("api-certificate", folder / "api.pem").set("api-certificate-key", folder / "api.key");
+  second.set("name", "b").set("bind", "127.0.0.1:0").set("data", folder / "b").set("seeds", words[2]);
 
-  const auto a = coterie::node::start(first, terms), b = coterie::node::start(second);
+  const auto a = coterie::node::start(first), b = coterie::node::start(second);
   if (!a.wait_ready(std::chrono::seconds(60)) || !b.wait_ready(std::chrono::seconds(60))) return 1;
   std::puts("ready");
   std::fflush(stdout);

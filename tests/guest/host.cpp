@@ -87,17 +87,23 @@ fs::path new_home() {
   return name;
 }
 
-coterie::node_options single() {
-  const auto home = new_home();
-  return {.bind = "127.0.0.1:0",
-          .local_home = home,
-          .log = log_file(home.string() + ".log"),
-          .session_ttl = 60s,
-          .bootstrap_single = true,
-          .call_timeout = 60s};
+/// Returns the settings of a single node, which logs into a file and also to `on_message`.
+coterie::node_settings single(const fs::path& home = new_home(),
+                              std::function<void(const std::string&)> on_message = {}) {
+  coterie::node_settings s;
+  s.set("bind", "127.0.0.1:0")
+      .set("data", home)
+      .set("bootstrap", "single")
+      .set("session-ttl", 60s)
+      .set("call-timeout", 60s);
+  return s.on_log_message([file = log_file(home.string() + ".log"), also = std::move(on_message)](
+                              coterie::log_severity severity, const std::string& message) {
+    file(severity, message);
+    if (also) also(message);
+  });
 }
-coterie::node ready(coterie::node_options o = single()) {
-  auto n = coterie::node::start(std::move(o));
+coterie::node ready(const coterie::node_settings& settings = single()) {
+  auto n = coterie::node::start(settings);
   check(n.wait_ready(patience), "the node is not ready");
   return n;
 }
@@ -170,7 +176,7 @@ void forks() {
     };
     check(!mutex.held(), "the child believes that it has the parent's lock");
     check(node.state() == coterie::node_state::stopped, "the child's node looks alive");
-    check(closed([&](auto& ec) { orders.enqueue("t", "x", {}, ec); }), "enqueue is not closed");
+    check(closed([&](auto& ec) { orders.append({"t", "x"}, {}, ec); }), "append is not closed");
     check(closed([&](auto& ec) { node.members(ec); }), "members is not closed");
     check(closed([&](auto& ec) { node.locks().get("other").lock(ec); }), "lock is not closed");
     check(closed([&](auto& ec) { node.messages().publish("c", "x", ec); }), "publish is not closed");
@@ -181,7 +187,7 @@ void forks() {
   }
   const auto end = end_of(child);
   check(end.empty(), "the child: " + end);
-  check(mutex.held() && orders.enqueue("t", "x") > 0, "the parent's node suffers");
+  check(mutex.held() && orders.append({"t", "x"}) > 0, "the parent's node suffers");
   mutex.unlock();
 }
 
@@ -215,7 +221,9 @@ void stands_still() {
     ::close(ends[1]);
     check(::read(ends[0], seed.data(), seed.size() - 1) > 0, "no address");
     int stored = 1;
-    auto other = ready({.name = "other", .seeds = {seed.data()}, .bind = "127.0.0.1:0", .local_home = new_home()});
+    coterie::node_settings joining;
+    joining.set("name", "other").set("seeds", seed.data()).set("bind", "127.0.0.1:0").set("data", new_home());
+    auto other = ready(joining);
     auto cache = other.caches().get<int, int>(
         "c", [&](int) { return stored; }, settings);
     eventually([&] { return cache.get(1), cache.stats().hits; }, at_least(1));
@@ -244,19 +252,20 @@ void has_workers() {
   std::atexit([] {
     if (!report.empty()) std::ofstream(report += ".handler") << "ran";
   });
-  auto o = single();
+  const auto home = new_home();
+  auto o = single(home);
   std::array<int, 2> ends{};
   check(::pipe(ends.data()) == 0, "no pipe");
   pid_t worker = 0;
   {
     const auto node = ready(o);
-    o.bind = node.address();
+    o.set("bind", node.address());
     worker = ::fork();
     if (worker == 0) {
       ::close(ends[1]);
       char end = 0;
       std::ignore = ::read(ends[0], &end, 1);
-      report = o.local_home / "report";
+      report = home / "report";
       written.emplace(report) << "what the worker found";
       std::exit(0);
     }
@@ -266,8 +275,8 @@ void has_workers() {
   const auto end = end_of(worker);
   check(end.empty(), "the worker: " + end);
   if (ISOLATED == 0) return;  // The child then skips earlier exit handlers, as docs/how-to/install.md states.
-  check(fs::file_size(o.local_home / "report") > 0, "a global stream of the worker was not written");
-  check(fs::exists(o.local_home / "report.handler"), "an exit handler of the worker was not called");
+  check(fs::file_size(home / "report") > 0, "a global stream of the worker was not written");
+  check(fs::exists(home / "report.handler"), "an exit handler of the worker was not called");
 }
 
 void runs_programs() {
@@ -281,7 +290,7 @@ std::optional<coterie::node> global;
 
 void keeps_its_node_in_a_global() {
   global.emplace(ready());
-  global->open_journal("orders").enqueue("t", "x");
+  global->open_journal("orders").append({"t", "x"});
   std::exit(0);
 }
 
@@ -294,12 +303,8 @@ void exits_in_a_callback() {
 
 /// A node that fails the case if it waits in vain for one of the host's threads.
 coterie::node strict_node() {
-  auto o = single();
-  o.log = [file = o.log](const std::string& line) {
-    file(line);
-    check(line.find("left running") == line.npos, line);
-  };
-  return ready(o);
+  return ready(
+      single(new_home(), [](const std::string& line) { check(line.find("left running") == line.npos, line); }));
 }
 
 /// Each of these has `f` called in another kind of callback, and may keep a subscription in its second argument.
@@ -310,7 +315,7 @@ void in_state_callback(coterie::node& node, coterie::subscription&, void (*f)())
 }
 
 void in_term(coterie::node& node, coterie::subscription&, void (*f)()) {
-  node.election("e").stand([f](const auto&...) { f(); }).detach();
+  node.election("e").campaign([f](const auto&...) { f(); }).detach();
 }
 
 void in_bound_executor(coterie::node& node, coterie::subscription&, void (*f)()) { node.bound_executor()(f); }
@@ -325,7 +330,7 @@ void in_queue_handler(coterie::node& node, coterie::subscription&, void (*f)()) 
 /// Returns the fencing token once the node leads.
 std::uint64_t lead_with_stop_callback(coterie::node& node, coterie::subscription& kept, void (*f)()) {
   static std::atomic<std::uint64_t> fence = 0;
-  kept = node.election("e").stand([f](const coterie::held_lock& term, const std::stop_token& stop) noexcept {
+  kept = node.election("e").campaign([f](const coterie::held_lock& term, const std::stop_token& stop) noexcept {
     const std::stop_callback on_stop(stop, f);
     fence = term.fence;
     eventually([&] { return stop.stop_requested(); });
@@ -423,11 +428,11 @@ void runs_out_of_descriptors() {
   auto orders = node.open_journal("orders");
   const auto all = open_all(1'000);
   const std::string text(2'000, 'x');
-  const std::vector<std::pair<std::string, std::string>> many(200, {"t", text});
-  for (int i = 0; i < 200; ++i) orders.enqueue(many);  // 80 MB: more than a log segment, and than is kept in memory
+  const std::vector<coterie::journal_item> many(200, {"t", text});
+  for (int i = 0; i < 200; ++i) orders.append(many);  // 80 MB: more than a log segment, and than is kept in memory
   check(node.state() == coterie::node_state::active, "the node is over: " + node.end_reason());
   for (const int fd : all) ::close(fd);
-  check(orders.enqueue("t", "x") > 0, "it does not go on");
+  check(orders.append({"t", "x"}) > 0, "it does not go on");
 }
 
 /// Unlike descriptors that the host holds, a limit of three also makes the node's spare ones useless.
@@ -437,11 +442,9 @@ void waits_for_descriptors() {
   const rlimit none{3, usual.rlim_max};
   for (const bool stops : {false, true}) {
     std::atomic<bool> is_waiting = false;
-    auto o = single();
-    o.log = [&, file = o.log](const std::string& line) {
-      file(line);
+    const auto o = single(new_home(), [&](const std::string& line) {
       if (line.find("waiting for a file descriptor") != line.npos) is_waiting = true;
-    };
+    });
     std::optional node(ready(o));
     ::setrlimit(RLIMIT_NOFILE, &none);
     int acknowledged = 0;
@@ -475,12 +478,12 @@ void throws_everywhere() {
   };
   auto o = single();
   std::atomic<int> calls = 0;
-  o.log = burst;
-  o.callbacks = [&calls](std::function<void()> f) {
+  o.on_log_message(burst);
+  o.run_callbacks_on([&calls](std::function<void()> f) {
     if (++calls % 3 == 0) throw 42;
     std::thread(std::move(f)).detach();
-  };
-  auto node = ready(std::move(o));
+  });
+  auto node = ready(o);
   const auto states = node.on_state(burst);
   const auto heard = node.messages().listen("c", burst);
   const auto events = node.locks().on_event(burst);
@@ -491,12 +494,12 @@ void throws_everywhere() {
   node.jobs().schedule_job("j", {.runner = "r", .when = coterie::interval{100ms, {}}});
   auto orders = node.open_journal("orders");
   for (int i = 0; i < 20; ++i) {
-    orders.enqueue("t", "x");
+    orders.append({"t", "x"});
     try {
       orders.process(9, [&](const auto&) -> coterie::processed { throw 42; });
     } catch (...) {  // its own
     }
-    node.locks().async_acquire("l", {}, [&](std::error_code, const coterie::lock_lease&) { burst(); });
+    node.locks().get("l").async_lock().start([&](const auto&) { burst(); });
     std::this_thread::sleep_for(20ms);
   }
   eventually([&] { return thrown.load(); }, at_least(6));
@@ -513,11 +516,12 @@ void has_no_log() {
     return all.find(what) != all.npos;
   };
   auto o = single();
-  o.log = nullptr;
+  o.on_log_message(nullptr);
   auto node = ready(o);
   const auto states = node.on_state([](coterie::node_state) { throw std::runtime_error("of the host"); });
   eventually([&] { return said("a callback threw: of the host"); });
-  const auto alone = coterie::node::start({.seeds = {"127.0.0.1:1"}, .bind = "127.0.0.1:0", .local_home = new_home()});
+  const auto alone = coterie::node::start(
+      coterie::node_settings().set("seeds", "127.0.0.1:1").set("bind", "127.0.0.1:0").set("data", new_home()));
   eventually([&] { return alone.wait_ready(100ms) || said("127.0.0.1:1"); });
 }
 
@@ -530,7 +534,7 @@ std::string page_of(const std::string& at, const char* path) {
 void has_such_libraries_of_its_own() {
   auto o = single();
   { const auto node = ready(o); }
-  o.http = "127.0.0.1:0";
+  o.set("http", "127.0.0.1:0");
   const auto node = ready(o);
   check(page_of(node.http_address(), "/metrics").find("\ncoterie_") != std::string::npos, "there are no metrics");
   check(strange_calls == 0, "the node calls the host's libraries");
@@ -605,7 +609,7 @@ void tried(const std::string& what, const std::function<void()>& f) {
     f();
   } catch (const coterie::error& e) {
     const std::string said = e.what();
-    if (said.size() < 5 || said.find(" --") != said.npos) fail(what + " says: " + said);
+    if (said.size() < 5) fail(what + " says: " + said);
   } catch (const std::exception& e) {
     fail(what + " throws no coterie::error: " + e.what());
   }
@@ -614,25 +618,27 @@ void tried(const std::string& what, const std::function<void()>& f) {
 void takes_any_options() {
   nonsense r(7);
   for (int i = 0; i < 300; ++i) {
-    auto o = single();
-    if (r.chance(15)) o.name = r.text();
-    if (r.chance(15)) o.cluster = r.text();
-    while (r.chance(20)) o.seeds.push_back(r.text());
-    if (r.chance(10)) o.bind = r.one_of<std::string>({"", "127.0.0.1:0", "127.0.0.1:x", "[::1]:0", "0.0.0.0:0", "::"});
-    if (r.chance(10)) o.advertise = r.text();
-    if (r.chance(10)) o.local_home = r.one_of<fs::path>({"", "/dev/null", "/proc/x", std::string("a\0b", 3)});
-    if (r.chance(5)) o.key_file = r.text();
-    while (r.chance(20)) o.tags[r.text()] = r.text();
-    if (r.chance(10)) o.session_ttl = r.time();
-    o.bootstrap_single = r.chance(70);
-    o.gossip_only = r.chance(10);
-    o.rejoin = r.chance(10);
-    if (r.chance(10)) o.max_voters = r.number();
-    if (r.chance(10)) o.standbys = r.number();
-    if (r.chance(10)) o.relay_fan_out = r.number();
-    const auto home = o.local_home;
-    tried("node::start", [&] { coterie::node::start(std::move(o)).stop(0ms); });
-    if (home.native().starts_with(fs::temp_directory_path().native())) fs::remove_all(home);
+    const auto home = new_home();
+    auto o = single(home);
+    // A refused value changes nothing, so the start still tries the others.
+    const auto set = [&](int percent, const char* name, const auto& value) {
+      if (r.chance(percent)) tried("node_settings::set", [&] { o.set(name, value); });
+    };
+    set(15, "name", r.text());
+    set(15, "cluster", r.text());
+    set(20, "seeds", r.text());
+    set(10, "bind", r.one_of<std::string>({"", "127.0.0.1:0", "127.0.0.1:x", "[::1]:0", "0.0.0.0:0", "::"}));
+    set(10, "advertise", r.text());
+    set(10, "data", r.one_of<fs::path>({"", "/dev/null", "/proc/x", std::string("a\0b", 3)}));
+    set(5, "key", r.text());
+    set(20, "tag", std::map<std::string, std::string>{{r.text(), r.text()}});
+    set(10, "session-ttl", r.time());
+    set(30, "bootstrap", false);
+    set(10, "gossip-only", true);
+    set(10, "rejoin", true);
+    for (const auto* name : {"max-voters", "standbys", "relay-fan-out"}) set(10, name, r.number());
+    tried("node::start", [&] { coterie::node::start(o).stop(0ms); });
+    fs::remove_all(home);
   }
 }
 
@@ -648,7 +654,7 @@ void takes_any_arguments() {
     });
     tried("open_journal", [&] {
       auto j = node.open_journal(a, r.chance(50) ? std::optional(t) : std::nullopt);
-      j.enqueue(b, a, r.chance(50) ? b : "");
+      j.append({b, a}, coterie::append_options().idempotency_key(r.chance(50) ? b : ""));
       j.process(r.number(), [](auto) { return coterie::processed::all(); });
     });
     tried("schedule_job", [&] {

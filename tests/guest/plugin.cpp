@@ -3,10 +3,8 @@
 
 extern "C" [[gnu::visibility("default")]] bool serve(const char* home) {
   constexpr std::chrono::seconds timeout(60);
-  auto node = coterie::node::start({.bind = "127.0.0.1:0",
-                                    .local_home = home,
-                                    .session_ttl = timeout,
-                                    .bootstrap_single = true,
-                                    .call_timeout = timeout});
-  return node.wait_ready(timeout) && node.open_journal("orders").enqueue("t", "x") > 0;
+  coterie::node_settings settings;
+  settings.set("bind", "127.0.0.1:0").set("data", home).set("bootstrap", "single");
+  auto node = coterie::node::start(settings.set("session-ttl", timeout).set("call-timeout", timeout));
+  return node.wait_ready(timeout) && node.open_journal("orders").append({"t", "x"}) > 0;
 }

@@ -339,7 +339,9 @@ HOST = """#include <atomic>
 #include <cstdio>
 
 int main(int, char** arguments) {
-  auto node = coterie::node::start({.name = "a", .seeds = {arguments[1]}, .bind = arguments[1], .local_home = arguments[2], .bootstrap_single = true});
+  coterie::node_settings settings;
+  settings.set("name", "a").set("seeds", arguments[1]).set("bind", arguments[1]).set("data", arguments[2]).set("bootstrap", "single");
+  auto node = coterie::node::start(settings);
   if (!node.wait_ready(std::chrono::seconds(20))) return 1;
   std::atomic<bool> ran = false;
   auto runner = node.jobs().register_runner("mail", [&](const coterie::job_run&) {

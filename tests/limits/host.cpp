@@ -64,10 +64,10 @@ std::string large_value(std::size_t number) {
 void fill_with_keys(test::three_nodes&, node& n, std::size_t count) {
   constexpr std::size_t at_once = 1'000;
   for (std::size_t i = 0; i < count;) {
-    kv_step step;
+    kv_transaction step;
     for (const auto end = i + at_once; i < end; ++i)
       step.put("session/" + std::to_string(i), std::string(100, 'x'), std::chrono::hours(1));
-    if (!n.kv().change(step)) fail("a step was not done");
+    if (!n.kv().commit(step)) fail("a step was not done");
   }
   std::size_t listed = 0;
   auto pages = n.kv().pages();
@@ -148,15 +148,17 @@ struct task {
   ms session_ttl{1'000};
 };
 
+constexpr ms default_ttl{5'000};
+
 const std::vector<task> tasks{
     {"locks", 100'000,
      [](test::three_nodes&, node& n, std::size_t count) {
        std::vector<lock_lease> held(count);
        std::atomic<std::size_t> got = 0;
        for (std::size_t i = 0; i < count; ++i) {
-         n.locks().async_acquire("tenant-" + std::to_string(i), {}, [&, i](std::error_code ec, lock_lease l) {
-           if (ec) fail("a lock was refused: " + ec.message());
-           held[i] = std::move(l);
+         n.locks().get("tenant-" + std::to_string(i)).async_lock().start([&, i](call_result<lock_lease> r) {
+           if (!r) fail("a lock was refused: " + r.what());
+           held[i] = std::move(r.value());
            ++got;
            got.notify_one();
          });
@@ -183,11 +185,11 @@ const std::vector<task> tasks{
      }},
     {"journals", 100'000,
      [](test::three_nodes&, node& n, std::size_t count) {
-       by_many(count, [&](std::size_t i) { n.open_journal("journal_" + std::to_string(i)).enqueue("t", "x"); });
+       by_many(count, [&](std::size_t i) { n.open_journal("journal_" + std::to_string(i)).append({"t", "x"}); });
      }},
-    {"keys", 2'000'000, fill_with_keys, node_options().session_ttl + ms(1)},
-    {"mebibytes", 8'192, fill_with_bytes, node_options().session_ttl + ms(1)},  // three nodes write to one disk
-    {"room", 8'192, fill_and_remove, node_options().session_ttl + ms(1)},
+    {"keys", 2'000'000, fill_with_keys, default_ttl},
+    {"mebibytes", 8'192, fill_with_bytes, default_ttl},  // three nodes write to one disk
+    {"room", 8'192, fill_and_remove, default_ttl},
 };
 
 }  // namespace

@@ -46,7 +46,7 @@ std::string read_file(const std::filesystem::path& path) {
 coterie::node start(const std::filesystem::path& data, const std::string& seed = {}) {
   coterie::node_settings settings;
   settings.set("data", data).set("name", data.filename()).set("bind", "127.0.0.1:0");
-  settings.on_log(coterie::test::log_file(data.string() + ".log"));
+  settings.on_log_message(coterie::test::log_file(data.string() + ".log"));
   if (seed.empty())
     settings.set("bootstrap", "single");
   else

@@ -119,7 +119,7 @@ class plugin {
           return coterie::work_result::done();
         },
         2, executor(delivery));
-    std::ignore = node_.kv().commit(coterie::kv_transaction().enqueue("plugin.tasks", {.message = "task"}));
+    std::ignore = node_.kv().commit(coterie::kv_transaction().add_to_queue("plugin.tasks", {.message = "task"}));
     end(worker, delivery);
 
     const probe typed("the handler that takes a queue_delivery");
@@ -143,7 +143,7 @@ class plugin {
       const coterie::index_feed feed(journal, {.position = [] { return std::uint64_t{0}; },
                                                .add = indexed,
                                                .rebuild = [indexed](const coterie::index_rebuild&) {}});
-      journal.enqueue("type", "message");
+      journal.append({"type", "message"});
       indexed.wait_for_calls();
     }
     indexed.require_no_copies();
@@ -286,13 +286,11 @@ class plugin {
     node_.kv().async_put("plugin/key", "value").start(done).cancel();
     node_.locks().get("plugin/async").async_lock().start(done);
     node_.messages().async_ask_all("plugin.requests", "").start(done, executor(done));
-    node_.messages().async_ask("", "plugin.requests", "", done);
-    node_.locks().async_acquire("plugin/acquired", {}, done);
     node_.bound_executor()([done] {
       done();
       std::this_thread::sleep_for(20ms);  // The task is most likely still running when the wait begins.
     });
-    done.wait_for_calls(7);
+    done.wait_for_calls(5);
     require(node_.wait_for_completions(60s), "a completion handler did not return");
     done.require_no_copies();
   }

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks the diagnostics for incompatible compiler options and for discarded results and for older forms, and that released source patterns compile."""
+"""Checks the diagnostics for incompatible compiler options and for discarded results, and that source patterns of 1.3.0 compile."""
 
 import concurrent.futures
 import os
@@ -44,7 +44,6 @@ IGNORED = {
     "index_feed(j, index_functions());": "discarding the feed stops it",
     'n.kv().compare_and_set("k", 1, "v");': "check whether the value was written",
     'n.kv().compare_and_remove("k", 1);': "check whether the key was removed",
-    "n.kv().change(kv_step());": "check whether the transaction was applied",
     "n.on_state([](node_state) {});": "discarding the subscription cancels it: store it or call detach()",
     'n.messages().listen("c", [](const message&) {});': "discarding the subscription cancels it: store it or call detach()",
     'n.jobs().register_runner("r", [](const job_run&) { return job_result(); });': "discarding the subscription cancels it: store it or call detach()",
@@ -52,12 +51,10 @@ IGNORED = {
     "n.kv().commit(kv_transaction(), ec);": "check whether the transaction was applied",
     'work_result::retry("x");': "return this result from the handler",
     "n.accepting_requests();": "reject the request if this returns false",
-    "n.gate();": "reject the request if this returns false",
     "node::start({});": "discarding the node stops it",
     "call_within(1s);": "the timeout lasts only as long as this object: store it in a variable",
     'job_result::failed("x");': "return this result from the runner",
     "processed::partial(1);": "return this result from the handler",
-    'work_result::failed("x");': "return this result from the handler",
     'n.open_queue("q").work(work_handler());': "discarding the subscription cancels it: store it or call detach()",
 }
 
@@ -77,15 +74,14 @@ static_assert(no<cache<int, int>, detail::cache_core> && no<local_cache<int, int
 static_assert(no<cached_reference<int>, detail::cache_core>);
 """
 
-# Programs written against 0.3.0 may declare its types, decompose its structs and pass its functions as callables.
-FORWARD_DECLARATIONS = "namespace coterie { struct queue_item; struct queue_entry; struct queue_info; class kv_step; }\n"
+# Programs that were written for 1.3.0 may declare its types, decompose its structs and pass its functions as callables.
+FORWARD_DECLARATIONS = "namespace coterie { struct queue_item; struct queue_entry; struct queue_info; }\n"
 RELEASED_PATTERNS = """
 subscription released_patterns(queue& q) {
   [[maybe_unused]] auto [type, message, key, group, priority, delay, expires] = queue_item();
-  [[maybe_unused]] auto [options, length, due, behind, later, taken, aside, bytes, places, oldest, rate,
-                         added, done, failed, expired, warning, here] = q.info();
-  node::check({});
-  node::check({"a", "cluster"}, {});
+  [[maybe_unused]] auto [options, length, ready, blocked, delayed, active, dead, bytes, places, oldest, rate,
+                         added, done, failed, expired, warning, here] = queue_info{.length = 1, .bytes = 2};
+  std::ignore = member{.name = "a", .id = "", .address = "", .version = "", .since = {}, .rtt_ms = {}, .tags = {}, .leader = true};
   const std::function<work_result()> succeed = work_result::done;
   return q.work([succeed](const auto& entry, auto, const auto&) {
     static_assert(std::is_same_v<decltype(entry), const queue_entry&>);
@@ -94,11 +90,10 @@ subscription released_patterns(queue& q) {
 }
 
 // The names of functions without overloads stay unambiguous, and so do braced arguments.
-void released_pointers(node& n, journal& j, kv_transaction& t) {
+void released_pointers(node& n, kv_transaction& t) {
   std::invoke(&node::wait_ready, n, 1s);
   std::ignore = std::tuple(&add_options::not_before, &add_options::handler_timeout, &work_result::retry, &work_result::postpone,
-                           &kv_transaction::put, &kv_transaction::enqueue, &kv_transaction::append, &node_settings::on_log,
-                           &call_result<int>::value, &async_call<int>::within, &not_before);
+                           &kv_transaction::put, &call_result<int>::value, &async_call<int>::within);
   std::ignore = static_cast<void (node::*)(ms)>(&node::stop);
   std::ignore = static_cast<bool (node::*)(ms) const>(&node::wait_ready);
   std::ignore = static_cast<add_options& (add_options::*)(wall_time)>(&add_options::not_before);
@@ -110,9 +105,7 @@ void released_pointers(node& n, journal& j, kv_transaction& t) {
   n.wait_ready({});
   n.open_journal("j", {});
   n.kv().add("k", 1, {});
-  n.open_queue("q").add({"type", "message"}, {.binary = true});
-  j.enqueue("type", "message", {});
-  t.put("k", "v", {}).enqueue("q", {}, {1s});
+  t.put("k", "v", {});
   std::ignore = work_result::retry("why", {});
   std::ignore = work_result::retry("why", std::optional(1s));
   struct own_duration { operator ms() const { return 1s; } };
@@ -127,44 +120,7 @@ static_assert(std::is_same_v<decltype(to_string(outcome::lost)), std::string>);
 
 ARGUMENTS = "node& n, cluster_mutex& m, journal& j, queue& q, index_feed& feed, cache<int, int>& c, std::error_code& ec"
 
-# An older form -> the advice that the compiler gives, but only with COTERIE_WARN_DEPRECATED.
-OLDER = {
-    "node_options();": "use node_settings",
-    "start_options options;": "use node_settings",
-    "node::check({});": "pass node_settings",
-    "n.gate();": "use accepting_requests()",
-    "n.local_home();": "use data_directory()",
-    "node_settings().on_log({});": "use on_log_message()",
-    "member().state;": "use typed_state()",
-    "enqueue_options();": "use add_options",
-    "q.add(queue_item(), {.binary = true});": "pass add_options",
-    "not_before({});": "use add_options::not_before()",
-    "q.info();": "use details()",
-    "q.aside();": "use dead_letters()",
-    "q.retry(1);": "use retry_now()",
-    "q.details().due;": "use ready()",
-    'work_result::failed("x");': "use retry()",
-    'work_result::refused("x");': "use reject()",
-    'j.enqueue("type", "message");': "use append()",
-    "j.keep(1s);": "use set_retention()",
-    "j.allow(3000);": "use set_max_message_length()",
-    "kv_step();": "use kv_transaction",
-    'kv_transaction().enqueue("q", {});': "use add_to_queue()",
-    'kv_transaction().append("j", "message");': "use append_to_journal()",
-    'n.kv().put_for("k", "v", 1s);': "use put_with_ttl()",
-    "n.kv().change({});": "use commit()",
-    "n.jobs().set_places(1);": "use set_concurrency()",
-    'n.election("e").stand({});': "use campaign()",
-    'n.locks().async_acquire("l", {}, {});': "use cluster_mutex::async_lock()",
-    'n.messages().async_ask("", "c", "", {});': "use async_ask_one()",
-    'c.remove_marked("x");': "use remove_tagged()",
-    "coterie_stand(nullptr, nullptr, nullptr, nullptr, nullptr);": "use coterie_campaign()",
-    "COTERIE_TRY_AGAIN;": "use COTERIE_RETRY",
-}
-if "clang" not in os.environ.get("CXX", ""):  # See COTERIE_DEPRECATED_NAME.
-    OLDER |= {"job_terms();": "use job_options", "entry_terms();": "use entry_options"}
-
-# These standard forms cause no warning with COTERIE_WARN_DEPRECATED, and accept any duration and any time.
+# These forms accept any duration and any time.
 STANDARD = """
 template <class Duration, class Time>
 void standard_forms(""" + ARGUMENTS + """, Duration d, Time t) {
@@ -205,6 +161,50 @@ void standard_forms(""" + ARGUMENTS + """) {
 }
 """
 
+# Each of these statements uses a name or a form that was removed, so none may compile with another meaning.
+REMOVED = """
+node_options();
+start_options();
+start_terms();
+node::check({"a", "cluster"});
+node::check({.name = "a"});
+n.gate();
+n.local_home();
+node_settings().on_log({});
+member().state;
+member().role;
+member{"name", "id", "address", "alive", "voter"};
+enqueue_options();
+q.add(queue_item(), {.binary = true});
+q.add(queue_item(), {1s});
+q.async_add(queue_item(), {.binary = true});
+not_before({});
+q.info();
+q.aside();
+q.retry(1);
+q.details().due;
+work_result::failed("x");
+work_result::refused("x");
+j.enqueue("type", "message");
+j.keep(1s);
+j.allow(3000);
+kv_step();
+kv_transaction().enqueue("q", {});
+kv_transaction().append("j", "message");
+n.kv().put_for("k", "v", 1s);
+n.kv().change({});
+job_terms();
+n.jobs().set_places(1);
+n.election("e").stand({});
+n.locks().async_acquire("l", {}, {});
+n.messages().async_ask("", "c", "", {});
+entry_terms();
+c.remove_marked("x");
+coterie_stand(nullptr, nullptr, nullptr, nullptr, nullptr);
+COTERIE_TRY_AGAIN;
+COTERIE_REFUSED;
+""".strip().splitlines()
+
 
 def errors_of(source: str, *options: str) -> tuple[int, list[str]]:
     """What the compiler says of it: exit status, and each warning or error."""
@@ -223,15 +223,17 @@ def refused(header: str, option: str) -> str | None:
     return None if status != 0 and OTHERWISE[option] in said[0] else f"{header} with {option}: {said[:2]}"
 
 
-def older_forms(*options: str) -> list[str]:
-    """Returns what is wrong with the warnings about older forms. They must appear only with COTERIE_WARN_DEPRECATED."""
+def durations_and_times() -> list[str]:
     head = "#include <coterie/coterie.h>\n#include <coterie/coterie.hpp>\nusing namespace coterie;\nusing namespace std::chrono_literals;\n"
-    head += STANDARD + f"void f({ARGUMENTS}) {{\n"
-    status, said = errors_of(head + "\n".join(OLDER) + "\n}\n", "-Wno-unused-result", "-Wno-unused-value", *options)
-    expected = dict(enumerate(OLDER.items(), head.count("\n") + 1)) if options else {}
-    wrong = [f"{statement} does not advise '{advice}'" for line, (statement, advice) in expected.items()
-             if not any(f".cpp:{line}:" in warning and advice in warning for warning in said)]
-    return wrong + [f"with {options}: {message}" for message in said if status != 0 or not any(f".cpp:{line}:" in message for line in expected)]
+    return errors_of(head + STANDARD, "-Wno-unused-result", "-Wno-unused-value")[1]
+
+
+def removed_names() -> list[str]:
+    """Returns a finding for each statement in REMOVED that compiles."""
+    head = "#include <coterie/coterie.h>\n#include <coterie/coterie.hpp>\nusing namespace coterie;\nusing namespace std::chrono_literals;\n"
+    _, said = errors_of(head + "".join(f"void f{i}({ARGUMENTS}) {{ {statement} }}\n" for i, statement in enumerate(REMOVED)), "-w")
+    return [f"{statement} still compiles" for line, statement in enumerate(REMOVED, head.count("\n") + 1)
+            if not any(f".cpp:{line}:" in error for error in said)]
 
 
 def braced_lists() -> str:
@@ -241,8 +243,8 @@ def braced_lists() -> str:
     one_item = ["{item}", '{"a"}', '{"a", "x"}', '{{"a"}, {"x"}}', "{{}, {}}", "{{p, p + 1}, {p, p + 1}}", '{.type = "a", .message = "x"}']
     batches = ["{{item, item}}", '{{{"a", "x"}, {"b", "y"}}}', '{{{"a"}, {"b"}}}']
     calls = {"journal": ["append(%s)", "append(%s, {}, ec)", "async_append(%s)", "async_append(%s, {})"],
-             "queue": ["add(%s)", "add(%s, ec)", "add(%s, add_options())", "add(%s, {.binary = true}, ec)", "async_add(%s)",
-                       "async_add(%s, add_options())", "async_add(%s, {.binary = true})"]}
+             "queue": ["add(%s)", "add(%s, ec)", "add(%s, add_options())", "add(%s, add_options(), ec)", "async_add(%s)",
+                       "async_add(%s, add_options())", "add(%s, {}, ec)", "async_add(%s, {})"]}
     source = ""
     for handle, forms in calls.items():
         parameters = f"{handle}_item item, const char* p, std::error_code ec"
@@ -266,12 +268,10 @@ def library_mismatch() -> list[str]:
 
 
 def main() -> int:
-    wrong = library_mismatch()
+    wrong = library_mismatch() + durations_and_times() + removed_names()
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         cases = [(header, option) for header in HEADERS for option in OTHERWISE]
         wrong += [what for what in pool.map(lambda case: refused(*case), cases) if what]
-        for found in pool.map(lambda options: older_forms(*options), [[], ["-DCOTERIE_WARN_DEPRECATED"]]):
-            wrong += found
     _, said = errors_of("#include <coterie/coterie.hpp>\n", "-std=c++17")
     if len(said) != 2:
         wrong.append(f"a host hears more than that it needs C++20: {len(said)} errors")
@@ -290,7 +290,7 @@ def main() -> int:
             wrong.append(f"{statement} warns: {told.get(line)}")
     for what in wrong:
         print(what)
-    print(f"{len(cases) + len(IGNORED) + len(OLDER) + 4 - len(wrong)} passed, {len(wrong)} failed")
+    print(f"{len(cases) + len(IGNORED) + len(REMOVED) + 3 - len(wrong)} passed, {len(wrong)} failed")
     return 1 if wrong else 0
 
 

@@ -154,7 +154,6 @@ PLANTED = [
     ({"tools/a/util.py": "A = 1\n", "tools/b/util.py": "B = 1\n"}, "tools:1: mypy aborted"),
     ({"README.md": "# A\n\n```cpp\nint f( {\n```\n"}, "README.md:3: does not compile"),
     ({"include/coterie/coterie.hpp": HOSTS, "docs/a.md": "```cpp\nint a = 1;\n```\n\n```cpp\n++a;\n++b;\n```\n"}, "docs/a.md:7: does not compile"),
-    ({"README.md": "```cpp\n#ifdef COTERIE_WARN_DEPRECATED\n[[deprecated]]\n#endif\nint f();\nint a = f();\n```\n"}, "README.md:1: does not compile"),
     (changed(PAGE, "behave.\n", "behave.\n- **Fair.** Yes.\n"), PAGE + ":7: no test is tied to 'Fair. Yes.'"),
     (changed(PAGE, "last. |\n", "last. |\n| Jobs | They run. |\n"), PAGE + ":11: no test is tied to 'Jobs"),
     (changed(PAGE, "synced.\n", "synced.\n\nAlso this.\n"), PAGE + ":15: no test is tied to 'Also this.'"),

@@ -27,6 +27,8 @@ class log_file {
   log_file& operator=(const log_file&) = delete;
   ~log_file() { ::close(descriptor_); }
 
+  /// This form serves node_settings::on_log_message().
+  void operator()(auto severity, const std::string& message) const { (*this)(to_string(severity) + (" " + message)); }
   void operator()(const std::string& line) const {
     std::timespec now{};
     std::timespec_get(&now, TIME_UTC);

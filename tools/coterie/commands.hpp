@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "connection/client.hpp"
+#include "coterie/node.hpp"
 #include "settings/table.hpp"
 
 namespace coterie {
@@ -57,7 +58,6 @@ struct runner_options {
   ms grace{5'000};
 };
 struct run_options : settings::values {
-  run_options() { names_of_the_command = true; }
   std::string config;                      ///< the file
   std::optional<std::string> config_text;  ///< If it is set, the file is not read again.
   std::map<std::string, runner_options> runners;

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Generates the reference of the C++ API's standard forms with Doxygen. MkDocs also loads this file as a hook.
+"""Generates the reference of the C++ API with Doxygen. MkDocs also loads this file as a hook.
 
 usage: tools/doxygen/cpp_reference.py DIRECTORY
 
-Doxygen reads copies of the public headers from which the superseded forms and the internals have been removed. Links to
-the manual work if DIRECTORY is reference/cpp-api of the site.
+Doxygen reads copies of the public headers from which the internals have been removed. Links to the manual work if
+DIRECTORY is reference/cpp-api of the site.
 """
 
 import pathlib
@@ -43,11 +43,9 @@ WARN_AS_ERROR = FAIL_ON_WARNINGS
 
 # The substitutions that turn a header into Doxygen's input, in order.
 REWRITES: list[tuple[str, str | Callable[[re.Match[str]], str]]] = [
-    # A struct keeps its older name in the header, because that name is part of exported symbols. Show the standard one.
-    (r"^struct (\w+);\n((?:///.*\n)+)using (\w+) = \1;\n///.*\nstruct COTERIE_DEPRECATED_NAME\(.*\) \1 \{", r"\2struct \3 {"),
-    # Remove superseded data members, and the files with the other superseded forms.
-    (r"^(?: *///.*\n)* *COTERIE_DEPRECATED\(\".*\"\)[^;]*;\n", ""),
-    (r"^(#include .*|COTERIE_\w+_LEGACY_USE)\n", ""),
+    (r"^#include .*\n", ""),
+    # Remove the data members that are public only because their struct is an aggregate.
+    (r"^  // Only .* remains an aggregate\.\n(?:  .*\w_ = .*;\n)+", ""),
     # Remove the overloads that only round a duration or a time, up to the next empty line.
     (r"^ *// ---- Overloads that round .*\n(?:.+\n)+", ""),
     # Remove the deleted overloads that refuse a braced batch.
@@ -58,7 +56,6 @@ REWRITES: list[tuple[str, str | Callable[[re.Match[str]], str]]] = [
     (r"detail::needs_delivery", "std::convertible_to<delivery_handler>"),
     (r"detail::serializable<(\w+)>", r"serializer_for<default_serializer<\1>, \1>"),
     (r"detail::token_but<.*?> auto\b", "auto"),
-    (r"\bconst std::same_as<(\w+)> auto&", r"const \1&"),
     # Doxygen refuses to specialize a template that it has not seen.
     (r"^template <>\nstruct std::.*\n", ""),
     # Doxygen cannot tell where a constraint ends if the return type follows on the same line.
@@ -73,7 +70,7 @@ REWRITES: list[tuple[str, str | Callable[[re.Match[str]], str]]] = [
 ]
 
 
-def standard_forms(header: str) -> str:
+def without_internals(header: str) -> str:
     for pattern, replacement in REWRITES:
         header = re.sub(pattern, replacement, header, flags=re.M)
     return header
@@ -87,7 +84,7 @@ def generate(output: pathlib.Path) -> None:
         headers = pathlib.Path(folder, "coterie")
         headers.mkdir()
         for header in ROOT.glob("include/coterie/*.hpp"):
-            (headers / header.name).write_text(standard_forms(header.read_text(encoding="utf-8")), encoding="utf-8")
+            (headers / header.name).write_text(without_internals(header.read_text(encoding="utf-8")), encoding="utf-8")
         settings = SETTINGS.format(headers=headers, root=ROOT, output=output.resolve())
         if subprocess.run(["doxygen", "-"], input=settings, text=True, cwd=folder, check=False).returncode != 0:
             sys.exit("Doxygen failed: correct the comments that it names above, in include/coterie")

@@ -97,7 +97,9 @@ int coterie_options_on_log(coterie_options* o, void (*f)(void*, const char*), vo
   return c::guarded([&] {
     c::need(o != nullptr, "the options handle");
     c::need(f != nullptr, "the log function");
-    o->values.log = [f, user](const std::string& line) { f(user, line.c_str()); };
+    o->values.log = [f, user](log_severity severity, const std::string& message) {
+      f(user, (detail::log_prefix(severity) + message).c_str());
+    };
   });
 }
 
@@ -152,7 +154,6 @@ int coterie_node_start(const coterie_options* o, coterie_node** to) {
     auto values = o->values;
     const auto callbacks = std::make_shared<detail::host_calls>(detail::host_calls::options{.name = values.name});
     values.callbacks = [callbacks](std::function<void()> f) { callbacks->call(std::move(f)); };
-    values.names_of_the_command = true;
     const auto n = std::make_shared<coterie_node>(callbacks, node::start(settings::to_public(std::move(values))));
     n->self = n;
     *to = n.get();
@@ -215,7 +216,7 @@ coterie_call* coterie_node_members(coterie_node* n) {
       n, [](coterie::node& x) { return x.async_members(); },
       [](std::vector<coterie::member> all) {
         coterie::c::gift g;
-        for (auto& m : all) g.rows.push_back({std::move(m.name), std::move(m.state), m.leader ? 1U : 0U});
+        for (auto& m : all) g.rows.push_back({std::move(m.name), to_string(m.typed_state()), m.leader ? 1U : 0U});
         return g;
       });
 }

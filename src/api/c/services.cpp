@@ -58,21 +58,24 @@ coterie_call* coterie_kv_put(coterie_node* n, const char* key, const void* value
   using namespace coterie;
   return c::begin_call(n, [&](node& x) {
     return lasts == 0 ? x.kv().async_put(c::text_of(key), c::bytes_of(value, size))
-                      : x.kv().async_put_for(c::text_of(key), c::bytes_of(value, size), ms(lasts));
+                      : x.kv().async_put_with_ttl(c::text_of(key), c::bytes_of(value, size), ms(lasts));
   });
 }
 
 coterie_call* coterie_kv_put_if(coterie_node* n, const char* key, std::uint64_t revision, const void* value,
                                 std::size_t size, std::int64_t lasts) {
   using namespace coterie;
+  if (lasts == 0)
+    return c::begin_call(
+        n, [&](node& x) { return x.kv().async_compare_and_set(c::text_of(key), revision, c::bytes_of(value, size)); },
+        [](std::optional<std::uint64_t> put) { return c::gift{put.value_or(0)}; });
   return c::begin_call(
       n,
       [&](node& x) {
         const auto k = c::text_of(key), v = c::bytes_of(value, size);
-        return lasts == 0 ? x.kv().async_compare_and_set(k, revision, v)
-                          : x.kv().async_change(kv_step().if_revision(k, revision).put(k, v, ms(lasts)));
+        return x.kv().async_commit(kv_transaction().if_revision(k, revision).put(k, v, ms(lasts)));
       },
-      [](std::optional<std::uint64_t> put) { return c::gift{put.value_or(0)}; });
+      [](const std::optional<transaction_result>& put) { return c::gift{put ? put->revision : 0}; });
 }
 
 coterie_call* coterie_kv_remove(coterie_node* n, const char* key) {
@@ -130,11 +133,6 @@ int coterie_campaign(coterie_node* n, const char* name, void (*f)(void*, std::ui
   });
 }
 
-int coterie_stand(coterie_node* n, const char* name, void (*f)(void*, std::uint64_t, const coterie_stop*), void* user,
-                  coterie_subscription** to) {
-  return coterie_campaign(n, name, f, user, to);
-}
-
 coterie_call* coterie_leader(coterie_node* n, const char* name) {
   using namespace coterie;
   return c::begin_call(
@@ -172,7 +170,7 @@ int coterie_queue_work(coterie_node* n, const char* queue, std::uint32_t at_a_ti
     std::array<char, 1'001> why{};
     const int how = f(user, &item, &stop, why.data());
     if (how == COTERIE_DONE) return work_result::done();
-    return how == COTERIE_REFUSED ? work_result::refused(why.data()) : work_result::failed(why.data());
+    return how == COTERIE_REJECT ? work_result::reject(why.data()) : work_result::retry(why.data());
   };
   return c::subscribe(n, f != nullptr, to,
                       [&](node& x, const auto&) { return x.open_queue(c::text_of(queue)).work(handler, at_a_time); });
@@ -182,8 +180,8 @@ coterie_call* coterie_journal_append(coterie_node* n, const char* journal, const
                                      std::size_t size, const char* key) {
   using namespace coterie;
   return c::begin_call(n, [&](node& x) {
-    return x.open_journal(c::text_of(journal))
-        .async_enqueue(c::text_of(type), c::bytes_of(message, size), c::or_empty(key));
+    const journal_item item{std::string(c::text_of(type)), std::string(c::bytes_of(message, size))};
+    return x.open_journal(c::text_of(journal)).async_append(item, append_options().idempotency_key(c::or_empty(key)));
   });
 }
 

@@ -105,8 +105,9 @@ coterie_call* coterie_journal_append_fenced(coterie_node* n, const char* lock, s
                                             const char* type, const char* message, std::size_t size, const char* key) {
   using namespace coterie;
   return c::begin_call(n, [&](node& x) {
-    return x.open_journal(c::text_of(journal))
-        .async_enqueue(c::lock_named(lock, fence), c::text_of(type), c::bytes_of(message, size),
-                       key == nullptr ? "" : key);
+    const journal_item item{std::string(c::text_of(type)), std::string(c::bytes_of(message, size))};
+    append_options options;
+    options.only_with(c::lock_named(lock, fence)).idempotency_key(key == nullptr ? "" : key);
+    return x.open_journal(c::text_of(journal)).async_append(item, options);
   });
 }

@@ -139,15 +139,9 @@ result<wire::response> calls::ask_any(wire::request r, std::optional<ms> patienc
 }
 
 failure calls::with_time(failure f, std::optional<ms> had) const {
-  f = host_.worded(std::move(f));
   if (is_internal_failure(f)) return f;
   if (f.code == errc::timeout || f.code == errc::no_quorum || f.code == errc::indeterminate)
     f.message += fmt::format(" (the timeout was {} ms)", had.value_or(call_timeout_).count());
-  return f;
-}
-
-failure calls::as_headers_say(failure f) const {
-  if (with_old_headers_ && f.code == errc::indeterminate) f.code = errc::timeout;
   return f;
 }
 

@@ -25,8 +25,7 @@ ms bounded(ms);
 class calls {
  public:
   using on_answer = runtime::driver::on_answer;
-  /// `with_old_headers`: the program was built with 0.2.0.
-  calls(const host_calls& host, bool with_old_headers) : host_(host), with_old_headers_(with_old_headers) {}
+  explicit calls(const host_calls& host) : host_(host) {}
   ~calls();
   void begin(std::unique_ptr<runtime::driver>);
   /// Stops the driver at once.
@@ -34,7 +33,6 @@ class calls {
   /// False in a child that was forked off, which has none of the node's threads.
   bool here() const noexcept { return born_.here(); }
   bool on_loop_thread() const;
-  bool with_old_headers() const noexcept { return with_old_headers_; }
   /// Tells the engine what only the API can know.
   void happened(engine::event);
   /// See driver::set_conditions().
@@ -59,8 +57,6 @@ class calls {
   result<void> may_wait() const;
   /// A failure for lack of an answer says how long the call had: so long, or as long as the node gives all.
   failure with_time(failure, std::optional<ms> had) const;
-  /// What may still have an effect is a timeout for programs that were built when their headers said so.
-  failure as_headers_say(failure) const;
   /// Waits for the one answer; a failure and an answer of another kind are errors. `patience`: then it is cancelled,
   /// and the error is indeterminate.
   template <wire::declared_request Request>
@@ -89,7 +85,6 @@ class calls {
   std::shared_ptr<runtime::driver> driver() const;
 
   const host_calls& host_;
-  const bool with_old_headers_;
   const runtime::birthplace born_;
   ms call_timeout_{0};  // for calls that have none of their own
   mutable std::shared_mutex driver_mutex_;

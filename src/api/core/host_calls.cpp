@@ -14,36 +14,32 @@ namespace {
 
 constexpr ms executor_retry_delay(100);
 
-const char* prefix(log_level l) noexcept {
-  switch (l) {
-    case log_level::debug:
+log_severity severity_of(log_level level) noexcept {
+  static_assert(static_cast<int>(log_level::warn) == static_cast<int>(log_severity::warning) &&
+                static_cast<int>(log_level::error) == static_cast<int>(log_severity::error));
+  return static_cast<log_severity>(level);
+}
+
+}  // namespace
+
+const char* log_prefix(log_severity severity) noexcept {
+  switch (severity) {
+    case log_severity::debug:
       return "debug ";
-    case log_level::info:
+    case log_severity::info:
       return "info  ";
-    case log_level::warn:
+    case log_severity::warning:
       return "warn  ";
-    case log_level::error:
+    case log_severity::error:
       return "error ";
   }
   return "";
 }
 
-}  // namespace
-
-std::function<void(const std::string&)> with_severity(std::function<void(log_severity, const std::string&)> f) {
-  return [f = std::move(f)](const std::string& line) {
-    for (const auto& [level, severity] : {std::pair{log_level::debug, log_severity::debug},
-                                          {log_level::info, log_severity::info},
-                                          {log_level::warn, log_severity::warning},
-                                          {log_level::error, log_severity::error}})
-      if (const std::string start = prefix(level); line.starts_with(start))
-        return f(severity, line.substr(start.size()));
-    f(log_severity::info, line);
-  };
-}
-
 host_calls::host_calls(options o) : opt_(std::move(o)), executor_(opt_.callbacks) {
-  if (opt_.log) log_ = std::make_unique<runtime::log_thread>(signals, opt_.log, this);
+  if (opt_.log)
+    log_ = std::make_unique<runtime::log_thread>(
+        signals, [f = opt_.log](const log_line& line) { f(severity_of(line.level), line.text); }, this);
   if (executor_) return;
   callback_thread_ = std::make_shared<runtime::callback_thread>(signals);
   executor_ = [t = callback_thread_](std::function<void()> f) { t->post(std::move(f)); };
@@ -108,10 +104,10 @@ void host_calls::call_surely(std::function<void()> f) {
 
 void host_calls::report(log_level level, const std::string& text) const {
   if (log_ && born_.here())
-    log_->say(prefix(level) + worded(text));
+    log_->say({level, text});
   else if (!log_ && level >= log_level::warn)
-    runtime::say_on_standard_error(
-        fmt::format("coterie{}{}: {}{}", opt_.name.empty() ? "" : " ", opt_.name, prefix(level), worded(text)));
+    runtime::say_on_standard_error(fmt::format("coterie{}{}: {}{}", opt_.name.empty() ? "" : " ", opt_.name,
+                                               log_prefix(severity_of(level)), text));
 }
 
 std::function<void(const std::string&)> host_calls::error_log(std::string subject) const {

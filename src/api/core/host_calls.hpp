@@ -13,7 +13,6 @@
 #include "base/slow_subscribers.hpp"
 #include "coterie/node_settings.hpp"
 #include "runtime/log_thread.hpp"
-#include "settings/words.hpp"
 #include "threads/callback_gate.hpp"
 #include "threads/callbacks.hpp"
 #include "threads/host_process.hpp"
@@ -21,17 +20,16 @@
 
 namespace coterie::detail {
 
-/// Returns a function for host_calls::options::log that passes each line to `f` as a severity and a message.
-std::function<void(const std::string&)> with_severity(std::function<void(log_severity, const std::string&)> f);
+/// Returns the start of a log line of this severity, such as "warn  ". All prefixes have six characters.
+const char* log_prefix(log_severity) noexcept;
 
 /// Thread-safe. A shared_ptr owns it: an executor of the host may run a callback after the node is gone.
 class host_calls : public std::enable_shared_from_this<host_calls> {
  public:
   struct options {
-    executor callbacks{};                           ///< empty = a thread of the node
-    std::function<void(const std::string&)> log{};  ///< empty = warnings go to standard error
-    std::string name{};                             ///< the node's, as the host gave it
-    settings::reader reader = settings::reader::host;
+    executor callbacks{};                                         ///< empty = a thread of the node
+    std::function<void(log_severity, const std::string&)> log{};  ///< empty = warnings go to standard error
+    std::string name{};                                           ///< the node's, as the host gave it
   };
   /// Must be called on the thread that starts the node.
   explicit host_calls(options);
@@ -63,9 +61,6 @@ class host_calls : public std::enable_shared_from_this<host_calls> {
   void log_exception(std::string subject, const char* thrower);
   /// Logs that a subscriber has lost a message, within the limits of slow_subscribers. Only the event loop may call it.
   void log_slow_subscriber(std::string_view channel);
-  /// A message that names settings as this host knows them.
-  std::string worded(std::string message) const { return settings::worded(opt_.reader, std::move(message)); }
-  failure worded(failure f) const { return settings::worded(opt_.reader, std::move(f)); }
 
   /// The node's thread calls what it was handed; then no callback begins.
   void close();

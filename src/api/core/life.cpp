@@ -84,7 +84,7 @@ void life::on_phase(const engine::phase_changed& p) {
 void life::on_halted(const engine::halted& h) {
   {
     const std::scoped_lock lock(state_mutex_);
-    end_reason_ = host_.worded(h.reason);
+    end_reason_ = h.reason;
   }
   set_state(end_of(h.how));
   over_ = true;

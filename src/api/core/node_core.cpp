@@ -32,9 +32,9 @@ void write_settings_record(const std::filesystem::path& file, const std::string&
 }
 }  // namespace
 
-node_core::node_core(const settings::values& o, bool with_old_headers)
-    : host(std::make_shared<host_calls>(host_calls::options{o.callbacks, o.log, o.name, settings::reader_of(o)})),
-      calls(*host, with_old_headers),
+node_core::node_core(const settings::values& o)
+    : host(std::make_shared<host_calls>(host_calls::options{o.callbacks, o.log, o.name})),
+      calls(*host),
       life(calls, *host, o.gate_delay),
       owners(calls),
       local_caches_only(o.local_caches_only),
@@ -45,18 +45,18 @@ node_core::node_core(const settings::values& o, bool with_old_headers)
 
 node_core::~node_core() = default;
 
-result<std::shared_ptr<node_core>> node_core::start(const settings::values& o, bool with_old_headers) {
+result<std::shared_ptr<node_core>> node_core::start(const settings::values& o) {
   auto options = driver_options_of(o);
   if (!options) return tl::unexpected(options.error());
-  std::shared_ptr<node_core> c(new node_core(o, with_old_headers));
+  std::shared_ptr<node_core> c(new node_core(o));
   options->log = [to = c->host.get()](const log_line& l) { to->report(l.level, l.text); };
   auto driver = runtime::driver::start(std::move(*options));
   for (const auto& warning : settings::all_warnings(o)) c->host->report(log_level::warn, warning);
-  if (!driver) return tl::unexpected(c->host->worded(driver.error()));
+  if (!driver) return tl::unexpected(driver.error());
   c->begin(std::move(*driver));
   if (const auto ok = c->serve_pages(o.http); !ok) {
     std::ignore = c->stop(ms(0));
-    return tl::unexpected(c->host->worded(ok.error()));
+    return tl::unexpected(ok.error());
   }
   if (!c->home.empty())
     write_settings_record(settings::record_file(c->home), settings::record_text(o, c->name, c->bound) + "\n");
@@ -119,7 +119,7 @@ result<void> node_core::serve_pages(const std::string& at) {
 
 result<std::filesystem::path> node_core::folder(local_folder f) {
   if (life.over()) return tl::unexpected(node_closed(calls.here()));
-  if (home.empty()) return fail(errc::not_found, host->worded("the node has no data directory: set one with --data"));
+  if (home.empty()) return fail(errc::not_found, "the node has no data directory: set one with --data");
   auto path = data_directory() / (f == local_folder::logs ? "logs" : f == local_folder::tmp ? "tmp" : "caches");
   std::error_code ec;
   if (std::filesystem::create_directories(path, ec))
@@ -130,9 +130,7 @@ result<std::filesystem::path> node_core::folder(local_folder f) {
 
 result<std::filesystem::path> node_core::folder(shared_folder f) {
   if (life.over()) return tl::unexpected(node_closed(calls.here()));
-  if (!shared_)
-    return fail(errc::no_shared_home,
-                host->worded("the node has no shared home directory: set one with --shared-home"));
+  if (!shared_) return fail(errc::no_shared_home, "the node has no shared home directory: set one with --shared-home");
   return shared_->folder(f, folder_patience);
 }
 
@@ -195,8 +193,7 @@ result<void> node_core::leave(ms timeout) {
                 "a node cannot leave the cluster from one of its own callbacks: make the call on another thread");
   const std::scoped_lock lock(end_mutex_);
   if (ended_) return tl::unexpected(node_closed(true));
-  if (auto left = calls.ask(wire::leave_cluster{}, timeout); !left)
-    return tl::unexpected(calls.as_headers_say(left.error()));
+  if (auto left = calls.ask(wire::leave_cluster{}, timeout); !left) return tl::unexpected(left.error());
   life.wait_halted(std::chrono::steady_clock::now() + std::chrono::seconds(2));  // that it left is written down
   finish(bounded(timeout));
   return {};

@@ -19,6 +19,7 @@
 #include "api/core/running_terms.hpp"
 #include "api/edge.hpp"
 #include "coterie/node.hpp"
+#include "settings/table.hpp"
 #include "threads/lease_watch.hpp"
 #include "threads/run_pool.hpp"
 
@@ -32,8 +33,7 @@ namespace coterie::detail {
 /// Thread-safe. Always owned by a shared_ptr; services and handles share it, the node ends it.
 class node_core : public std::enable_shared_from_this<node_core> {
  public:
-  /// `with_old_headers`: the program was built with 0.2.0.
-  static result<std::shared_ptr<node_core>> start(const settings::values&, bool with_old_headers);
+  static result<std::shared_ptr<node_core>> start(const settings::values&);
   ~node_core();
 
   const std::shared_ptr<host_calls> host;
@@ -84,7 +84,7 @@ class node_core : public std::enable_shared_from_this<node_core> {
   bool abandoned() const noexcept { return abandoned_ || !calls.here(); }
 
  private:
-  node_core(const settings::values&, bool with_old_headers);
+  explicit node_core(const settings::values&);
   void begin(std::unique_ptr<runtime::driver>);
   result<void> serve_pages(const std::string& at);
   void finish(ms patience);

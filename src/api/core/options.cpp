@@ -6,14 +6,13 @@
 #include "runtime/start.hpp"
 #include "settings/check.hpp"
 #include "settings/seeds.hpp"
-#include "settings/words.hpp"
 
 namespace coterie::detail {
 
 namespace {
 
 /// People copy it from a warning, which leaves out its middle. A shorter beginning might fit by chance.
-result<std::string> id_to_give_up(const start_terms& t) {
+result<std::string> id_to_give_up(const settings::values& t) {
   auto id = t.give_up.substr(0, std::min(t.give_up.find("…"), t.give_up.find("...")));
   for (auto& c : id) c = c >= 'A' && c <= 'F' ? static_cast<char>(c - 'A' + 'a') : c;
   if (t.give_up.empty() || (id.size() >= 4 && id.find_first_not_of("0123456789abcdef") == id.npos)) return id;
@@ -22,7 +21,7 @@ result<std::string> id_to_give_up(const start_terms& t) {
                                               t.give_up));
 }
 
-result<runtime::api_options> api_options_of(const start_terms& t) {
+result<runtime::api_options> api_options_of(const settings::values& t) {
   const auto role = t.api_socket_role == "read"      ? machine::role::read
                     : t.api_socket_role == "operate" ? machine::role::operate
                                                      : machine::role::write;
@@ -103,9 +102,7 @@ result<runtime::driver_options> driver_options_of(const settings::values& o) {
 result<void> check_options(const settings::values& o) {
   auto d = driver_options_of(o);
   if (!d) return tl::unexpected(d.error());
-  return runtime::dry_start(std::move(*d)).map_error([&](failure f) {
-    return settings::worded(settings::reader_of(o), std::move(f));
-  });
+  return runtime::dry_start(std::move(*d));
 }
 
 }  // namespace coterie::detail

@@ -23,7 +23,7 @@ TEST_CASE("a node that is passivated and activated tells its states in order, be
   });
   w.n.passivate(0ms);
   CHECK(w.n.state() == node_state::passive);
-  CHECK_FALSE(w.n.gate());
+  CHECK_FALSE(w.n.accepting_requests());
   CHECK_FALSE(w.n.ready());
   auto m = w.n.locks().get("x");
   CHECK(code_of([&] { m.lock(); }) == errc::passive);
@@ -31,7 +31,7 @@ TEST_CASE("a node that is passivated and activated tells its states in order, be
   w.n.activate();
   w.n.activate();
   CHECK(w.n.state() == node_state::active);
-  CHECK(w.n.gate());
+  CHECK(w.n.accepting_requests());
   {
     const std::scoped_lock lock(mutex);
     CHECK(seen == std::vector{node_state::active, node_state::passivating, node_state::passive, node_state::activating,
@@ -71,7 +71,7 @@ TEST_CASE("work bound to a node is taken while its gate is open") {
     done = true;
   });
   std::thread other([&] {
-    eventually([&] { return !w.n.gate(); });
+    eventually([&] { return !w.n.accepting_requests(); });
     CHECK(code_of([&] { run([] {}); }) == errc::passive);
     go.set_value();
   });
@@ -88,19 +88,19 @@ TEST_CASE("work bound to a node is taken while its gate is open") {
 }
 
 TEST_CASE("a node that is being passivated serves its users until balancers know", "[timing]") {
-  one_node w({.gate_delay = 200ms});
+  one_node w({.drain_delay = 200ms});
   const auto run = w.n.bound_executor();
   std::atomic<int> served = 0, refused = 0;
   std::atomic<bool> was_unready = false;
   std::thread balancer([&] {
     auto m = w.n.locks().get("x");
-    while (w.n.gate()) try {
+    while (w.n.accepting_requests()) try {
         const bool ready = w.n.ready();
         const std::scoped_lock hold(m);
         run([&] { ++served; });
-        if (!ready && w.n.gate()) was_unready = true;
+        if (!ready && w.n.accepting_requests()) was_unready = true;
       } catch (const error& e) {  // it may close meanwhile
-        if (w.n.gate() || e.code() != errc::passive) ++refused;
+        if (w.n.accepting_requests() || e.code() != errc::passive) ++refused;
       }
   });
   w.n.passivate(patience);
@@ -129,9 +129,9 @@ TEST_CASE("after an activation each value is loaded anew") {
 
 TEST_CASE("an activation takes as long as it is given, and no longer") {
   const temporary_directory home;
-  auto n = start_node("a", home, {"127.0.0.1:1", "127.0.0.1:2"}, {.start_passive = true});  // founders that never come
+  auto n = start_node("a", home, {"127.0.0.1:1", "127.0.0.1:2"}, {.passive = true});  // founders that never come
   CHECK(code_of([&] { n.activate(50ms); }) == errc::timeout);
-  CHECK_FALSE(n.gate());
+  CHECK_FALSE(n.accepting_requests());
 }
 
 TEST_CASE("values may use their cache when an activation destroys them") {
@@ -159,7 +159,7 @@ TEST_CASE("a node that was passivated stays passive, whatever the options of its
   }
   auto n = start_node("a", home, {});
   CHECK(eventually([&] { return n.state(); }, node_state::passive));
-  CHECK_FALSE(n.gate());
+  CHECK_FALSE(n.accepting_requests());
   CHECK(eventually([&] { return n.owner_of("anything").empty(); }));
   n.activate();
   CHECK(n.wait_ready(patience));
@@ -180,9 +180,9 @@ TEST_CASE("a host that passivates its node before it ends is active after its ne
 
 TEST_CASE("a node may start passive") {
   const temporary_directory home;
-  auto n = start_node("a", home, {}, {.start_passive = true});
+  auto n = start_node("a", home, {}, {.passive = true});
   CHECK(eventually([&] { return n.state(); }, node_state::passive));
-  CHECK_FALSE(n.gate());
+  CHECK_FALSE(n.accepting_requests());
   n.activate();
   CHECK(n.wait_ready(patience));
 }

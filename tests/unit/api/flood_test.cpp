@@ -51,13 +51,10 @@ TEST_CASE("a million calls in a loop cost a node neither its lock nor its leader
     std::error_code ec;
     prices.invalidate_and_wait(i, 0ms, ec);
   });
-  repeat(5'000, [&](int) {
-    n.locks().async_acquire(
-        "work", {}, [](std::error_code, lock_lease) {}, 0ms);
-  });
+  repeat(5'000, [&](int) { n.locks().get("work").async_try_lock(0ms).start([](const auto&) {}); });
   for (auto& t : threads) t.join();
 
-  CHECK(n.open_journal("after").enqueue("t", "m") > 0);
+  CHECK(n.open_journal("after").append({"t", "m"}) > 0);
   CHECK(work.held());
   CHECK(work.fence() == fence);
   CHECK(leader_of(n) == leader);

@@ -169,9 +169,9 @@ TEST_CASE("a host lets values end, counts, takes steps and reads pages") {
   auto& kv = w.n.kv();
   told_changes told;
   const auto watch = kv.watch_all("", {}, told.handler());
-  const auto first = kv.change(kv_step().if_revision("a", 0).put("a", "1", 1h).add("n", 5));
+  const auto first = kv.commit(kv_transaction().if_revision("a", 0).put("a", "1", 1h).add("n", 5));
   REQUIRE(first);
-  CHECK_FALSE(kv.change(kv_step().if_revision("a", 0).remove("n")));
+  CHECK_FALSE(kv.commit(kv_transaction().if_revision("a", 0).remove("n")));
   CHECK(kv.add("n") == 6);
   CHECK(kv.time_left("a") > 59min);
   CHECK_FALSE(kv.time_left("n"));
@@ -181,9 +181,9 @@ TEST_CASE("a host lets values end, counts, takes steps and reads pages") {
   std::error_code ec;
   kv.time_left("a", ec);
   CHECK(ec == errc::not_found);
-  kv.put_for("a", "x", 0ms, {}, ec);
+  kv.put_with_ttl("a", "x", 0ms, {}, ec);
   CHECK(ec == errc::bad_argument);
-  std::ignore = kv.change(kv_step().only_with({"desk", 1}).remove("n"), ec);
+  std::ignore = kv.commit(kv_transaction().only_with({"desk", 1}).remove("n"), ec);
   CHECK(ec == errc::lock_lost);
   REQUIRE(eventually([&] { return told.size(); }, 4));
   {
@@ -194,14 +194,14 @@ TEST_CASE("a host lets values end, counts, takes steps and reads pages") {
   }
 
   for (int part = 0; part < 11; ++part) {
-    kv_step many;
+    kv_transaction many;
     for (int i = 0; i < 1'000; ++i) many.put("p/" + std::to_string(part * 1'000 + i), "x");
-    REQUIRE(kv.change(many));
+    REQUIRE(kv.commit(many));
   }
   for (int given_up = 0; given_up < 40; ++given_up) REQUIRE(kv.pages("p/", 10).next().size() == 10);
   auto pages = kv.pages("p/");
   auto count = pages.next().size();
-  std::ignore = kv.change(kv_step().remove_all("p/"), ec);
+  std::ignore = kv.commit(kv_transaction().remove_all("p/"), ec);
   CHECK(ec == errc::limit);
   CHECK(kv.remove_all("p/") == 11'000);
   for (auto page = pages.next(); !page.empty(); page = pages.next()) count += page.size();

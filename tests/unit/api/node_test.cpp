@@ -153,12 +153,10 @@ TEST_CASE("a thread that ends gives back its locks and says so") {
 
 TEST_CASE("a lease belongs to an object") {
   auto& w = shared();
-  using answer = std::pair<std::error_code, lock_lease>;
-  mailbox<answer> answers;
-  const auto put = [&](std::error_code ec, lock_lease l) { answers.put({ec, std::move(l)}); };
-  w.n.locks().async_acquire("batch", {.label = "first"}, put);
-  auto [ec, lease] = answers.take();
-  CHECK_FALSE(ec);
+  mailbox<lock_lease> leases;
+  const auto put = [&](call_result<lock_lease> r) { leases.put(std::move(r.value())); };
+  w.n.locks().get("batch", {.label = "first"}).async_lock().start(put);
+  auto lease = leases.take();
   CHECK(lease.held());
   CHECK(lease.fence() > 0);
   CHECK(w.n.locks().list().at(0).label == "first");
@@ -172,18 +170,16 @@ TEST_CASE("a lease belongs to an object") {
   std::error_code none;
   CHECK(w.n.jobs().stale_history("none", 10, {}, none).value.empty());
   CHECK(none == errc::not_found);
-  w.n.locks().async_acquire("batch", {}, put, 0ms);
-  const auto refused = answers.take();
-  CHECK(refused.first == errc::held);
-  CHECK_FALSE(refused.second.held());
-  w.n.locks().async_acquire("batch", {}, put);
-  CHECK(answers.size() == 0);
+  mailbox<bool> is_refused;
+  w.n.locks().get("batch").async_try_lock(0ms).start([&](auto r) { is_refused.put(r && !r.value()); });
+  CHECK(is_refused.take());
+  w.n.locks().get("batch").async_lock().start(put);
+  CHECK(leases.size() == 0);
   const auto before = lease.fence();
   lease.release();
   CHECK_FALSE(lease.held());
-  const auto next = answers.take();
-  CHECK_FALSE(next.first);
-  CHECK(next.second.fence() > before);
+  const auto next = leases.take();
+  CHECK(next.fence() > before);
 }
 
 TEST_CASE("a call that waits is refused inside a callback") {
@@ -193,7 +189,7 @@ TEST_CASE("a call that waits is refused inside a callback") {
   auto j = w.n.open_journal("x");
   const auto sub = w.n.on_state([&](node_state) {
     codes.put(code_of([&] { m.lock(); }));
-    codes.put(code_of([&] { j.enqueue("t", "m"); }));
+    codes.put(code_of([&] { j.append({"t", "m"}); }));
     codes.put(code_of([&] { w.n.stop(); }));
     codes.put(code_of([&] { w.n.messages().publish("c", "b"); }));
   });
@@ -416,10 +412,10 @@ std::vector<std::string> texts(std::span<const journal_entry> batch) {
 TEST_CASE("a journal is processed in order, by what the handler says") {
   auto& w = shared();
   auto j = w.n.open_journal("orders");
-  const std::vector<std::pair<std::string, std::string>> items{{"t", "1"}, {"t", "2"}, {"t", "3"}, {"t", "4"}};
+  const std::vector<journal_item> items{{"t", "1"}, {"t", "2"}, {"t", "3"}, {"t", "4"}};
   CHECK(j.count() == 0);
   CHECK(j.process(10, [](auto) -> processed { throw std::logic_error("called for nothing"); }) == 0);
-  const auto ids = j.enqueue(items);
+  const auto ids = j.append(items);
   REQUIRE(ids.size() == 4);
   CHECK(ids[3] == ids[0] + 3);
   CHECK(j.count() == 4);
@@ -454,27 +450,27 @@ TEST_CASE("a journal is processed in order, by what the handler says") {
 TEST_CASE("an entry with a key is there once") {
   auto& w = shared();
   auto j = w.n.open_journal("keyed");
-  const auto id = j.enqueue("created", "17", "order-17");
-  CHECK(j.enqueue("created", "17", "order-17") == id);
-  CHECK(j.enqueue("created", "17") > id);
+  const auto id = j.append({"created", "17"}, append_options().idempotency_key("order-17"));
+  CHECK(j.append({"created", "17"}, append_options().idempotency_key("order-17")) == id);
+  CHECK(j.append({"created", "17"}) > id);
   CHECK(j.count() == 2);
   CHECK(j.wait_visible(patience));
   j.reset();
   CHECK(j.count() == 0);
   CHECK(j.size() == 2);
   CHECK(code_of([&] { w.n.open_journal("Orders"); }) == errc::bad_name);
-  CHECK(code_of([&] { j.enqueue("t", std::string(2'048, 'x')); }) == errc::limit);
+  CHECK(code_of([&] { j.append({"t", std::string(2'048, 'x')}); }) == errc::limit);
   CHECK(code_of([&] { j.process(0, [](auto) { return processed{}; }); }) == errc::limit);
 }
 
 TEST_CASE("processing inside processing is refused instead of waiting for itself") {
   auto& w = shared();
   auto j = w.n.open_journal("nested");
-  j.enqueue("t", "1");
+  j.append({"t", "1"});
   std::error_code inside;
   CHECK(j.process(1, [&](auto) {
     inside = code_of([&] { j.process(1, [](auto) { return processed{}; }); });
-    j.enqueue("t", "2");
+    j.append({"t", "2"});
     return processed{};
   }) == 1);
   CHECK(inside == errc::in_callback);
@@ -486,7 +482,7 @@ TEST_CASE("a waiting thread is woken by entries") {
   auto j = w.n.open_journal("news");
   mailbox<int> ready;
   const auto sub = j.on_ready([&] { ready.put(1); });
-  j.enqueue("t", "1");
+  j.append({"t", "1"});
   ready.take();
   CHECK(j.process(10, [](auto) { return processed{}; }) == 1);
 }
@@ -621,7 +617,7 @@ TEST_CASE("a node says where it is") {
     CHECK(all[0].self);
     CHECK(all[0].name == "a");
     CHECK(n.owner_of("anything") == "a");
-    CHECK(n.local_home() == home.path() / "a");
+    CHECK(n.data_directory() == home.path() / "a");
     using tags = std::map<std::string, std::string>;
     n.set_tags({{"zone", "b"}, {"rack", "7"}});
     n.set_tags({{"zone", "c"}}, {"rack", "none"});
@@ -647,17 +643,20 @@ TEST_CASE("a node says where it is") {
 
 TEST_CASE("options that can't work are refused") {
   temporary_directory home;
-  const auto refusal_of = [](node_options o) { return code_of([&] { std::ignore = node::start(std::move(o)); }); };
-  CHECK(refusal_of({.bind = "127.0.0.1:0"}) == errc::bad_argument);
-  CHECK(refusal_of({.bind = "no port:x", .local_home = home.path()}) == errc::bad_argument);
-  CHECK(refusal_of({.bind = "127.0.0.1:0", .local_home = home.path(), .session_ttl = 1ms}) == errc::bad_argument);
-  CHECK(refusal_of({.bind = "127.0.0.1:0", .local_home = home.path(), .call_timeout = 1h}) == errc::bad_argument);
-  CHECK(refusal_of({.bind = "127.0.0.1:0", .local_home = home.path(), .key_file = "k"}) == errc::bad_argument);
-  CHECK(refusal_of({.bind = "127.0.0.1:0", .local_home = home.path(), .tags = {{"t", std::string(600, 'x')}}}) ==
-        errc::limit);
-  CHECK(refusal_of({.bind = "0.0.0.0:0", .local_home = home.path()}) == errc::bad_argument);
+  const auto refusal_of = [&](const char* name, const auto& value) {
+    return code_of([&] {
+      std::ignore = node::start(node_settings().set("bind", "127.0.0.1:0").set("data", home.path()).set(name, value));
+    });
+  };
+  CHECK(refusal_of("data", "") == errc::bad_argument);
+  CHECK(refusal_of("bind", "no port:x") == errc::bad_argument);
+  CHECK(refusal_of("session-ttl", 1ms) == errc::bad_argument);
+  CHECK(refusal_of("call-timeout", 1h) == errc::bad_argument);
+  CHECK(refusal_of("key", "k") == errc::bad_argument);
+  CHECK(refusal_of("tag", "t=" + std::string(600, 'x')) == errc::limit);
+  CHECK(refusal_of("bind", "0.0.0.0:0") == errc::bad_argument);
   std::error_code ec;
-  std::ignore = node::start({.bind = "127.0.0.1:0"}, ec);
+  std::ignore = node::start(node_settings().set("bind", "127.0.0.1:0"), ec);
   CHECK(ec == errc::bad_argument);
 }
 
@@ -683,7 +682,7 @@ TEST_CASE("the end of a node fails what waits, and everything after it") {
   CHECK(events.take().what == lock_event::kind::lost);
   m.unlock();  // as a lock_guard does
   CHECK(code_of([&] { m.lock(); }) == errc::closed);
-  CHECK(code_of([&] { j.enqueue("t", "m"); }) == errc::closed);
+  CHECK(code_of([&] { j.append({"t", "m"}); }) == errc::closed);
   CHECK(code_of([&] { c.get("a"); }) == errc::closed);
   CHECK(code_of([&] { c.remove("a"); }) == errc::closed);
 }
@@ -711,7 +710,7 @@ TEST_CASE("callbacks run where the host wants them") {
   one_node w({.callbacks = [&](std::function<void()> f) { tasks.put(std::move(f)); }});
   const auto here = std::this_thread::get_id();
   std::thread::id ran{};
-  w.n.locks().async_acquire("x", {}, [&](std::error_code, lock_lease) { ran = std::this_thread::get_id(); });
+  w.n.locks().get("x").async_lock().start([&](const auto&) { ran = std::this_thread::get_id(); });
   tasks.take()();
   CHECK(ran == here);
 }

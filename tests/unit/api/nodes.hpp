@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <chrono>
 #include <condition_variable>
+#include <functional>
 #include <list>
 #include <mutex>
 #include <random>
@@ -54,29 +55,37 @@ class mailbox {
   std::list<T> list_;
 };
 
-/// Starts a node that logs into `home`. Timers that `o` leaves at their defaults become long enough for a busy machine.
-inline node start_node(const std::string& name, const std::filesystem::path& home, std::vector<std::string> seeds,
-                       node_options o = {}) {
-  o.name = name;
-  o.seeds = std::move(seeds);
-  if (o.bind.empty()) o.bind = "127.0.0.1:0";
-  o.local_home = home / name;
-  if (o.session_ttl == node_options{}.session_ttl) o.session_ttl = 60s;
-  if (o.call_timeout == node_options{}.call_timeout) o.call_timeout = 60s;
-  if (o.gate_delay == node_options{}.gate_delay) o.gate_delay = 0ms;
-  o.bootstrap_single = o.seeds.empty();
-  o.log = [file = log_file(home / (name + ".log")), also = std::move(o.log)](const std::string& line) {
-    file(line);
-    if (also) also(line);
-  };
-  return node::start(std::move(o));
+/// The settings that tests often change. The default timers are long enough for a busy machine.
+struct node_setup {
+  std::string bind = "127.0.0.1:0";
+  executor callbacks{};
+  std::function<void(const std::string& line)> log{};  ///< Each line starts with its severity.
+  ms session_ttl = 60s, call_timeout = 60s, drain_delay = 0ms;
+  bool gossip_only = false, passive = false;
+  node_settings others{};  ///< The remaining settings.
+};
+
+/// Starts a node that logs into `home`.
+inline node start_node(const std::string& name, const std::filesystem::path& home,
+                       const std::vector<std::string>& seeds, const node_setup& o = {}) {
+  auto s = o.others;
+  s.set("name", name).set("seeds", seeds).set("bind", o.bind).set("data", home / name).set("bootstrap", seeds.empty());
+  s.set("session-ttl", o.session_ttl).set("call-timeout", o.call_timeout).set("drain-delay", o.drain_delay);
+  s.set("gossip-only", o.gossip_only).set("passive", o.passive).run_callbacks_on(o.callbacks);
+  s.on_log_message(
+      [file = log_file(home / (name + ".log")), also = o.log](log_severity severity, const std::string& message) {
+        const auto line = to_string(severity) + (" " + message);
+        file(line);
+        if (also) also(line);
+      });
+  return node::start(s);
 }
 
 /// A cluster of one, ready.
 struct one_node {
   temporary_directory home;
   node n;
-  explicit one_node(node_options o = {}) : n(start_node("a", home, {}, std::move(o))) {
+  explicit one_node(const node_setup& o = {}) : n(start_node("a", home, {}, o)) {
     if (!n.wait_ready(patience)) throw std::runtime_error("the node is not ready");
   }
 };
@@ -85,7 +94,7 @@ struct one_node {
 struct three_nodes {
   temporary_directory home;
   std::vector<node> list;
-  explicit three_nodes(node_options o = {}) {
+  explicit three_nodes(node_setup o = {}) {
     // Founders know each other's addresses before they start: all of 127.0.0.0/8 is this machine.
     std::random_device random;
     const auto net = "127." + std::to_string(random() % 250 + 1) + "." + std::to_string(random() % 250 + 1) + ".";
@@ -96,7 +105,7 @@ struct three_nodes {
     }
     for (auto& n : list) {
       if (!n.wait_ready(patience)) throw std::runtime_error(n.name() + " is not ready");
-      eventually([&] { return std::ranges::count(n.members(), "alive", &member::state); }, 3);
+      eventually([&] { return std::ranges::count(n.members(), member_state::alive, &member::typed_state); }, 3);
     }
   }
   node& operator[](std::size_t i) { return list[i]; }

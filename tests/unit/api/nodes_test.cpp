@@ -47,7 +47,7 @@ TEST_CASE("three nodes share locks, journals, caches and messages") {
     auto a = w[0].open_journal("orders", 1h);
     std::vector<std::uint64_t> ids;
     for (int i = 0; i < 10; ++i)
-      ids.push_back(w[static_cast<std::size_t>(i % 3)].open_journal("orders").enqueue("t", std::to_string(i)));
+      ids.push_back(w[static_cast<std::size_t>(i % 3)].open_journal("orders").append({"t", std::to_string(i)}));
     CHECK(std::is_sorted(ids.begin(), ids.end()));
     for (auto& n : w.list) {
       auto j = n.open_journal("orders");
@@ -189,12 +189,12 @@ TEST_CASE("a node that leaves is gone, and its locks are free", "[timing]") {
   CHECK(other.try_lock_for(patience));
   other.unlock();
   m.unlock();
-  CHECK(eventually([&] { return w[0].members().at(2).state; }, "left"));
+  CHECK(eventually([&] { return w[0].members().at(2).typed_state(); }, member_state::left));
 }
 
 TEST_CASE("without a majority a hold ends by itself, and what needs no majority goes on", "[timing]") {
   three_nodes w({.session_ttl = 2s, .call_timeout = 2s});
-  for (const auto& m : w[0].members()) CHECK(m.role == "voter");
+  for (const auto& m : w[0].members()) CHECK(m.typed_role() == member_role::voter);
   mailbox<lock_event> events;
   const auto sub = w[0].locks().on_event([&](const lock_event& e) { events.put(e); });
   auto numbers = w[0].caches().get<int, int>("alone", [](const int& k) { return k; }, {.serve_unverified = true});

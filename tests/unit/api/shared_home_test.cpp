@@ -112,12 +112,12 @@ TEST_CASE("a node has its homes for life, and folders where there is a shared on
     one_node plain;
     CHECK(plain.n.shared_home().empty());
     CHECK(code_of([&] { std::ignore = plain.n.shared_home(shared_folder::data); }) == errc::no_shared_home);
-    CHECK(plain.n.local_home() == plain.home.path() / "a");
+    CHECK(plain.n.data_directory() == plain.home.path() / "a");
   }
   const temporary_directory d;
   const auto before = fs::current_path();
   fs::current_path(d.path());
-  one_node w({.shared_home = "shared"});
+  one_node w({.others = node_settings().set("shared-home", "shared")});
   fs::current_path(before);
   CHECK(fs::equivalent(w.n.shared_home().parent_path(), d.path()));
   CHECK(w.n.shared_home(shared_folder::caches) == w.n.shared_home() / "caches");
@@ -131,11 +131,11 @@ TEST_CASE("a node whose shared home hangs works, and ends in time") {
   const hanging_home gone;
   const auto began = std::chrono::steady_clock::now();
   {
-    one_node w({.shared_home = gone.at.path()});
+    one_node w({.others = node_settings().set("shared-home", gone.at.path())});
     auto m = w.n.locks().get("x");
     const std::scoped_lock hold(m);
     CHECK(m.held());
-    w.n.open_journal("j").enqueue("t", "m");
+    w.n.open_journal("j").append({"t", "m"});
     std::error_code ec;
     w.n.stop(ms(1'000), ec);
     CHECK_FALSE(ec);

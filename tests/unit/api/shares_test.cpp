@@ -70,7 +70,7 @@ TEST_CASE("a semaphore gives each permit to an object, in turn") {
   CHECK(lock_lease().name().empty());
   CHECK(a.fence() < b->fence());
   auto log = w.n.open_journal("log");
-  CHECK(log.enqueue(a.guard(), "t", "exported") != 0);
+  CHECK(log.append({"t", "exported"}, append_options().only_with(a.guard())) != 0);
   CHECK_FALSE(s.try_acquire());
   CHECK_FALSE(s.try_acquire(150ms));
   const auto listed = w.n.locks().list();
@@ -80,7 +80,7 @@ TEST_CASE("a semaphore gives each permit to an object, in turn") {
   CHECK(listed[0].label == "export");
   a.release();
   CHECK_FALSE(a.held());
-  CHECK(code_of([&] { log.enqueue(a.guard(), "t", "exported"); }) == errc::lock_lost);
+  CHECK(code_of([&] { log.append({"t", "exported"}, append_options().only_with(a.guard())); }) == errc::lock_lost);
   CHECK(s.try_acquire(patience));
   std::error_code ec;
   std::ignore = w.n.locks().semaphore("exports", 3).acquire(ec);
@@ -98,7 +98,7 @@ TEST_CASE("an operator takes a lock away: its owner is told, and its effects are
       "prices", [](const std::string&) { return 0; }, patient_cache);
   m.lock();
   const auto mine = m.guard();
-  CHECK(j.enqueue(mine, "t", "one") != 0);
+  CHECK(j.append({"t", "one"}, append_options().only_with(mine)) != 0);
   c.put("a", 1);
   c.invalidate_and_wait(mine, "a", patience);
   CHECK_FALSE(c.peek("a"));
@@ -110,7 +110,7 @@ TEST_CASE("an operator takes a lock away: its owner is told, and its effects are
   CHECK(told.take());
   CHECK_FALSE(m.held());
   std::error_code ec;
-  j.enqueue(mine, "t", "two", {}, ec);
+  j.append({"t", "two"}, append_options().only_with(mine), ec);
   CHECK(ec == errc::lock_lost);
   c.invalidate_and_wait(mine, "b", patience, ec);
   CHECK(ec == errc::lock_lost);
@@ -130,22 +130,22 @@ TEST_CASE("a broken lock ends before its next owner begins, even while the lease
   mailbox<bool> blocked, resume;
   one_node w;
   auto locks = w.n.locks();
-  const auto keep = [&](std::error_code, lock_lease l) { leases.put(std::move(l)); };
+  const auto keep = [&](call_result<lock_lease> r) { leases.put(std::move(r.value())); };
   const auto other = locks.semaphore("other", 1).acquire();
   const std::stop_callback slow_handler(other.lost(), [&] {
     blocked.put(true);
     resume.take();
   });
   if (GENERATE(false, true))
-    locks.async_acquire_shared("l", {}, keep);
+    locks.get("l").async_lock_shared().start(keep);
   else
-    locks.async_acquire("l", {}, keep);
+    locks.get("l").async_lock().start(keep);
   const auto former = leases.take();
   const auto lost = former.lost();
   locks.break_lock("other", other.fence());
   blocked.take();
 
-  locks.async_acquire("l", {}, keep);
+  locks.get("l").async_lock().start(keep);
   locks.break_lock("l", former.fence());
   const auto next = leases.take();
   CHECK_FALSE(former.held());
@@ -160,9 +160,9 @@ TEST_CASE("calls with a handler complete with errc::closed on a stopped node") {
   auto locks = w.n.locks();
   auto messages = w.n.messages();
   w.n.stop();
-  const auto keep = [&](std::error_code ec, const auto&) { codes.put(ec); };
-  locks.async_acquire("l", {}, keep);
-  locks.async_acquire_shared("l", {}, keep);
-  messages.async_ask("", "channel", "body", messenger::on_answers(keep));
+  const auto keep = [&](const auto& r) { codes.put(r.code()); };
+  locks.get("l").async_lock().start(keep);
+  locks.get("l").async_lock_shared().start(keep);
+  messages.async_ask_all("channel", "body").start(keep);
   for (int i = 0; i < 3; ++i) CHECK(codes.take() == errc::closed);
 }

@@ -17,6 +17,7 @@
 
 namespace {
 
+using coterie::log_line;
 using coterie::runtime::log_thread;
 using coterie::runtime::signal_mask;
 using lines = std::vector<std::string>;
@@ -26,21 +27,21 @@ TEST_CASE("who says something does not wait for the log, and what it can't take 
   std::latch begun(1), goes_on(1);
   log_thread log(
       signal_mask::all(),
-      [&](const std::string& line) {
-        seen.push_back(line);
+      [&](const log_line& line) {
+        seen.push_back(line.text);
         if (seen.size() > 1) return;
         begun.count_down();
         goes_on.wait();
       },
       nullptr, 100);
-  log.say("first");
+  log.say({.text = "first"});
   begun.wait();
-  for (int i = 0; i < 30; ++i) log.say("ten bytes " + std::to_string(i % 10));
+  for (int i = 0; i < 30; ++i) log.say({.text = "ten bytes " + std::to_string(i % 10)});
   goes_on.count_down();
   log.stop();
   REQUIRE(seen.size() == 10);
   CHECK(seen[8] == "ten bytes 7");
-  CHECK(seen[9] == "warn  the log output was not read fast enough: 22 lines dropped here");
+  CHECK(seen[9] == "the log output was not read fast enough: 22 lines dropped here");
 }
 
 TEST_CASE("a log function that writes to a closed pipe gets EPIPE, and the process survives") {
@@ -49,13 +50,13 @@ TEST_CASE("a log function that writes to a closed pipe gets EPIPE, and the proce
   ::close(ends[0]);
   const auto handler = std::signal(SIGPIPE, SIG_DFL);
   std::atomic<int> failures = 0;
-  const auto write = [&](const std::string& line) {
-    if (::write(ends[1], line.data(), line.size()) < 0 && errno == EPIPE) ++failures;
+  const auto write = [&](const log_line& line) {
+    if (::write(ends[1], line.text.data(), line.text.size()) < 0 && errno == EPIPE) ++failures;
   };
   log_thread log(signal_mask::of_this_thread(), write, nullptr);
   // The signal of the first line is still pending when the thread sets its mask for the second.
   for (int lines_so_far = 1; lines_so_far <= 2; ++lines_so_far) {
-    log.say("line");
+    log.say({.text = "line"});
     CHECK(coterie::test::eventually([&] { return failures.load(); }, lines_so_far));
   }
   log.stop();
@@ -66,11 +67,11 @@ TEST_CASE("a log function that writes to a closed pipe gets EPIPE, and the proce
 TEST_CASE("all that was said is in the log before it ends, and what is said later, too") {
   lines seen;
   log_thread log(
-      signal_mask::all(), [&](const std::string& line) { seen.push_back(line); }, nullptr);
-  for (int i = 0; i < 100; ++i) log.say(std::to_string(i));
+      signal_mask::all(), [&](const log_line& line) { seen.push_back(line.text); }, nullptr);
+  for (int i = 0; i < 100; ++i) log.say({.text = std::to_string(i)});
   log.stop();
   CHECK(seen.size() == 100);
-  log.say("later");
+  log.say({.text = "later"});
   CHECK(seen.back() == "later");
 }
 

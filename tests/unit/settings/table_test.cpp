@@ -5,14 +5,13 @@
 
 #include "catch.hpp"
 #include "settings/check.hpp"
-#include "settings/words.hpp"
 
 using namespace coterie;
 using namespace coterie::settings;
 
 namespace {
-std::string refusal(const node_options& o, const start_terms& t = {}) {
-  const auto r = check({o, t});
+std::string refusal(const values& all) {
+  const auto r = check(all);
   return r ? "" : r.error().message;
 }
 }  // namespace
@@ -31,27 +30,12 @@ TEST_CASE("defaults and the ends of ranges are allowed") {
   CHECK(refusal({.session_ttl = ms(120'000), .max_voters = 7, .standbys = 8, .max_body = 1'000'000}).empty());
 }
 
-TEST_CASE("a refusal names the setting as its reader knows it, and what it may be") {
-  CHECK(refusal({.max_body = 0}) == "node_options::max_body must be 1 to 1000000, not 0");
-  const start_terms command{.names_of_the_command = true};
-  CHECK(refusal({.max_voters = 4}, command) == "--max-voters must be 1, 3, 5 or 7, not 4");
-  CHECK(refusal({.session_ttl = ms(999)}, command) == "--session-ttl must be 1 to 120 s, not 999 ms");
-  CHECK(refusal({.gate_delay = ms(-1)}, command) == "--drain-delay must be 0 to 60 s, not -1 ms");
-  CHECK(refusal({.call_timeout = ms(600'001)}, command) == "--call-timeout must be 10 ms to 10 min, not 600001 ms");
-  CHECK(refusal({.message_profile = "--data"}) == "node_options::message_profile must be jira or unset, not --data");
+TEST_CASE("a refusal names the setting, and what it may be") {
+  CHECK(refusal({.max_body = 0}) == "--max-body must be 1 to 1000000, not 0");
+  CHECK(refusal({.max_voters = 4}) == "--max-voters must be 1, 3, 5 or 7, not 4");
+  CHECK(refusal({.session_ttl = ms(999)}) == "--session-ttl must be 1 to 120 s, not 999 ms");
+  CHECK(refusal({.gate_delay = ms(-1)}) == "--drain-delay must be 0 to 60 s, not -1 ms");
+  CHECK(refusal({.call_timeout = ms(600'001)}) == "--call-timeout must be 10 ms to 10 min, not 600001 ms");
+  CHECK(refusal({.message_profile = "--data"}) == "--message-profile must be jira or unset, not --data");
   CHECK_FALSE(refusal({.max_channel = std::numeric_limits<std::size_t>::max()}).empty());
-}
-
-TEST_CASE("hosts read their own names of settings") {
-  CHECK(worded(reader::host, "it can't be: use --certificate, (--certificate-key) or --bootstrap single for one") ==
-        "it can't be: use node_options::certificate_file, (node_options::certificate_key_file) or "
-        "node_options::bootstrap_single for one");
-  CHECK(worded(reader::host, "with --rejoin=7f") == "with node_options::rejoin and start_options::give_up=7f");
-  CHECK(worded(reader::command, "another --data") == "another --data");
-}
-
-TEST_CASE("commands, paths and the names of users stay as they are") {
-  for (const auto* text : {"`coterie cluster recover --data x`", "the lock 'a --data' is held", "/srv/--data is full",
-                           "--database", "--log", "--", "' --x"})
-    CHECK(worded(reader::host, text) == text);
 }

@@ -285,7 +285,7 @@ std::vector<row> by_host(subject& s, const bench_options& o) {
   for (const auto n : o.in_flight)
     rows.push_back(load_host(s, o.what + " by a host", n, o.lasts, [&] {
       if (appends)
-        j.enqueue("bench", message);
+        j.append({"bench", message});
       else if (!j.wait_visible(ms(5'000)))
         throw command_error(failed, "the benchmark failed: a read took longer than 5 s");
     }));

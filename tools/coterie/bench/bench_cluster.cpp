@@ -26,15 +26,13 @@ subject::subject(const std::string& data, unsigned count, unsigned hosted, bool 
 }
 
 node subject::start_here(const local_node& here) const {
-  node_options o;
-  for (const auto& n : cluster_.nodes()) o.seeds.push_back(n.address());
-  o.name = here.name;
-  o.cluster = "bench";
-  o.bind = here.address();
-  o.local_home = here.home;
-  o.key_file = cluster_.key_file();
-  o.bootstrap_single = cluster_.nodes().size() == 1;
-  return node::start(std::move(o));
+  std::vector<std::string> seeds;
+  for (const auto& n : cluster_.nodes()) seeds.push_back(n.address());
+  node_settings settings;
+  settings.set("name", here.name).set("cluster", "bench").set("bind", here.address()).set("seeds", seeds);
+  settings.set("data", here.home).set("key", cluster_.key_file());
+  if (seeds.size() == 1) settings.set("bootstrap", "single");
+  return node::start(settings);
 }
 
 void subject::wait_ready() {

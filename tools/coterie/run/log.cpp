@@ -108,14 +108,6 @@ log_level node_log::level_of(std::string_view line) {
   return log_level::info;
 }
 
-void node_log::pass_on(std::string_view line) {
-  const auto level = level_of(line);
-  const auto name = levels[static_cast<std::size_t>(level)];
-  if (line.starts_with(name)) line.remove_prefix(name.size());
-  line.remove_prefix(std::min(line.find_first_not_of(' '), line.size()));
-  say(level, line);
-}
-
 void node_log::say(log_level level, std::string_view message, const json& fields) {
   if (level >= least_.load()) write(level, line_of(level, message, fields));
 }

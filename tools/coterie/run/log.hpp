@@ -48,8 +48,6 @@ class node_log {
 
   /// `fields`: an object, for programs; the message says it all to people.
   void say(log_level, std::string_view message, const json& fields = {});
-  /// A line of the node: its level, then the message.
-  void pass_on(std::string_view line);
   /// Logs a line that a job printed, in several parts if it is too long for systemd's journal once it is escaped. It is
   /// not kept in the node's directory, because it may be secret.
   void pass_on_output(const std::string& job, std::string_view line);

@@ -146,7 +146,7 @@ manifests read_manifests(const fs::path& shared_home, ms patience) {
   return done.get();
 }
 
-void add_manifests(node_options& n, const std::function<void(const std::string&)>& warn) {
+void add_manifests(settings::values& n, const std::function<void(const std::string&)>& warn) {
   if (n.shared_home.empty()) return;
   const auto trouble = [&](const std::string& what) {
     if (n.refuse_on_plugin_mismatch)

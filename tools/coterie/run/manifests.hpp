@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "connection/client.hpp"
-#include "coterie/node.hpp"
+#include "settings/table.hpp"
 
 namespace coterie::command {
 
@@ -30,6 +30,6 @@ manifests read_manifests(const std::filesystem::path& shared_home, ms patience);
 /// Adds the plugins of the shared home that the options do not name. A problem with the manifests goes to `warn`. With
 /// refuse_on_plugin_mismatch it throws command_error instead, because a node with only some of the plugins would keep
 /// out the nodes that have all.
-void add_manifests(node_options&, const std::function<void(const std::string&)>& warn);
+void add_manifests(settings::values&, const std::function<void(const std::string&)>& warn);
 
 }  // namespace coterie::command

@@ -65,7 +65,9 @@ node start_node(const run_options& o, node_log& log) {
     throw command_error(failed, within.error().message, within.error().code);
   settings::values n = o;
   n.description = json_text(to_json(in_force(o)));
-  n.log = [&log](const std::string& line) { log.pass_on(line); };
+  n.log = [&log](log_severity severity, const std::string& message) {
+    log.say(static_cast<log_level>(severity), message);
+  };
   add_manifests(n, [&n](const std::string& what) { n.warnings.push_back(what); });
   if (n.memory_budget_mib == 0) n.memory_budget_mib = cgroup::memory_budget_mib();
   try {
@@ -89,8 +91,8 @@ std::optional<ms> watchdog_period() {
 
 /// Our own control socket: by the name that the node gave it.
 std::optional<client> connect_to_self(const node& n) {
-  for (const auto& p :
-       {net::control_directory() / fmt::format("{}-{}.sock", n.name(), ::getpid()), n.local_home() / "control.sock"}) {
+  for (const auto& p : {net::control_directory() / fmt::format("{}-{}.sock", n.name(), ::getpid()),
+                        n.data_directory() / "control.sock"}) {
     try {
       return client(p);
     } catch (const command_error&) {  // the other one
@@ -124,11 +126,11 @@ class foreground {
         signals_({SIGINT, SIGTERM, SIGHUP}),
         over_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
         node_(start_node(opt_, log)) {
-    if (!node_.local_home().empty()) log_.keep(run_notes{net::real_directory(node_.local_home())}.directory());
+    if (!node_.data_directory().empty()) log_.keep(run_notes{net::real_directory(node_.data_directory())}.directory());
     introduce();
     if (const auto period = owner != nullptr ? 1s : watchdog_period())
       watchdog_ = std::jthread([=, this](const auto& s) { say_alive(*period, s); });
-    if (opt_.job_places != machine::usual_places) node_.jobs().set_places(opt_.job_places);
+    if (opt_.job_places != machine::usual_places) node_.jobs().set_concurrency(opt_.job_places);
     offer(opt_.runners);
     states_ = node_.on_state([this](node_state s) {
       state_ = s;

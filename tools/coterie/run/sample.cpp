@@ -56,8 +56,7 @@ std::string described(const settings::setting& s) {
     const auto value = s.help.substr(bracket + marker.size());
     text += fmt::format(" Default: {}.", value.substr(0, value.size() - 1));
   }
-  return fmt::format("{} Since {}{}.", text, s.since,
-                     released_name(s) == s.name ? "" : ", and under this name since 0.4.0");
+  return text;
 }
 
 }  // namespace
