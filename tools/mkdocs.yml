@@ -86,7 +86,7 @@ nav:
       - Threat model: reference/threat-model.md
       - Benchmarks: reference/benchmarks.md
       - What is stable: reference/stability.md
-      - Aliases: reference/aliases.md
+      - Names in structs and JSON: reference/names.md
   - Internals:
       - Architecture: internals/architecture.md
       - Glossary: internals/glossary.md
