@@ -94,6 +94,14 @@ await test("a condition that would have no effect is refused", async () => {
   assert.deepEqual(await all(values.keys("unguarded")), []);
 });
 
+await test("compareAndSet refuses a missing revision", async () => {
+  for (const missing of [undefined, null]) {
+    await assert.rejects(values.compareAndSet("seat", missing, "ann"),
+      { code: "bad_argument", message: /or 0 if the key must not exist/ });
+  }
+  assert.equal(await values.get("seat"), undefined);
+});
+
 await test("watches, and how they end", async () => {
   const after = await values.put("w/a", "1");
   const feed = values.watch("w/");

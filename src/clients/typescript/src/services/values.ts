@@ -99,6 +99,12 @@ function changeOf(line: ChangeLine): ValueEvent {
   return { type, key, revision, ended, ...last };
 }
 
+function checkRevision(revision: number | null | undefined): void {
+  if (revision !== undefined && revision !== null) return;
+  throw new CoterieError("bad_argument",
+    `the revision is ${String(revision)}: pass the key's revision, or 0 if the key must not exist`);
+}
+
 function condition({ ifRevision }: RemoveOptions): Request["headers"] {
   if (ifRevision === undefined) return undefined;
   return ifRevision === 0 ? { "If-None-Match": "*" } : { "If-Match": `"${ifRevision}"` };
@@ -205,7 +211,8 @@ export class Values {
 
   /**
    * Sets the key only if it has the given revision. Pass 0 to set the key only if it does not
-   * exist. Returns the new revision, or `undefined` on a revision mismatch.
+   * exist. Returns the new revision, or `undefined` on a revision mismatch. Throws `bad_argument`
+   * if `revision` is missing, so write `found?.revision ?? 0` for a key that may not exist.
    */
   async compareAndSet(
     key: string,
@@ -214,6 +221,7 @@ export class Values {
     options: Omit<PutOptions, "ifRevision"> = {},
   ): Promise<number | undefined> {
     rejectUnknown("values.compareAndSet", options, PUT);
+    checkRevision(revision);
     return unless("other_revision", this.put(key, value, { ...options, ifRevision: revision }));
   }
 
