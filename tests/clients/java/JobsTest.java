@@ -8,6 +8,7 @@ import static support.Waiting.eventually;
 import coterie.internal.Json;
 import java.io.IOException;
 import java.math.BigDecimal;
+import java.math.BigInteger;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
@@ -150,6 +151,22 @@ final class JobsTest extends Fixture {
       assertEquals(Map.of("price", 19.99, "id", Long.MAX_VALUE, "wait", 2000L,
           "when", "1970-01-01T00:00:00Z", "n", 1L, "flags", List.of(true)), next(runs));
     }
+  }
+
+  @Test
+  void numberThatWouldBeRoundedIsRefused() {
+    for (var number : List.of(new BigDecimal("1.234567890123456789"), new BigDecimal("1E-400"),
+        new BigDecimal("9007199254740993.0"), new BigInteger("12345678901234567891"))) {
+      for (var value : List.of(number, List.of(number), Map.of("nested", number))) {
+        var error = assertThrows(IllegalArgumentException.class,
+            () -> JobConfig.local().withParameters(Map.of("n", value)));
+        assertTrue(error.getMessage().contains(number + ", which would be read back as"));
+      }
+    }
+    var exact = List.of(BigInteger.valueOf(Long.MIN_VALUE), BigInteger.TEN.pow(20), 0.1f, 2e23f,
+        new BigDecimal("0.10"), Double.MIN_VALUE, -0.0);
+    assertEquals(List.of(Long.MIN_VALUE, 1e20, 0.1, 2e23, 0.1, Double.MIN_VALUE, -0.0),
+        JobParameters.checked("n", exact));
   }
 
   @Test

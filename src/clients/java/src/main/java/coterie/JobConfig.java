@@ -121,14 +121,15 @@ public final class JobConfig {
   /**
    * Replaces the parameters passed to each run: strings, numbers, booleans, and lists and maps of
    * these, nested up to 32 levels deep. A map's keys become strings, and lose their order. The
-   * job's handler receives numbers as {@code Long} or {@code Double}, which may round them, a
-   * {@code Duration} as a {@code Long} of milliseconds, and an {@code Instant} as an ISO 8601
-   * string. The {@code withParameter} methods accept only types that arrive unchanged.
+   * job's handler receives numbers as {@code Long} or {@code Double}, a {@code Duration} as a
+   * {@code Long} of milliseconds, and an {@code Instant} as an ISO 8601 string. The
+   * {@code withParameter} methods accept only types that arrive unchanged.
    *
    * <p>Runners in other languages receive a map or a nested list as JSON text. The additional
    * parameter {@code coterie.json} lists the names of those parameters.
    *
-   * @throws IllegalArgumentException if a value is null or has another type
+   * @throws IllegalArgumentException if a value is null, has another type, or is a number that
+   *     would arrive as another value, such as a {@code BigDecimal} with too many digits
    */
   public JobConfig withParameters(Map<String, ?> values) {
     var checked = new HashMap<String, Object>();

@@ -2,6 +2,7 @@ package coterie;
 
 import coterie.internal.Json;
 import coterie.internal.Product;
+import java.math.BigDecimal;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -97,7 +98,14 @@ final class JobParameters {
     if (!Double.isFinite(number.doubleValue())) {
       throw invalid(path, "is " + number + ", which is no finite double: pass it as a string");
     }
-    return Json.read(number.toString());
+    var stored = Json.read(number.toString());
+    // Before Java 19, a float's digits can change in a double, but the float stays the same.
+    if (!(number instanceof Float)
+        && new BigDecimal(stored.toString()).compareTo(new BigDecimal(number.toString())) != 0) {
+      throw invalid(path, "is " + number + ", which would be read back as " + stored
+          + ": pass it as a string, or round it with doubleValue()");
+    }
+    return stored;
   }
 
   private static String describe(Object value) {
