@@ -1,7 +1,7 @@
 """A FastAPI application whose tasks compress documents and upload them to ARCHIVE_URL.
 
     uvicorn fastapi_archive:app
-    coterie-worker fastapi_archive --pool processes
+    coterie-worker fastapi_archive
 """
 
 import asyncio

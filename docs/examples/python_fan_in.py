@@ -1,6 +1,6 @@
 """Runs one child task for each file, and then one report (fan-out and fan-in, or a Celery chord).
 
-    coterie-worker python_fan_in --pool processes &
+    coterie-worker python_fan_in &
     python3 python_fan_in.py FILE...
 
 The worker prints the report. Each child has one key for its outcome, and a counter has the number

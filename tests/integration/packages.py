@@ -198,7 +198,7 @@ def check_python(folder, packages):
     root.prints("Python passes its first test in three commands", "python3 -m venv venv >&2; "
                 "venv/bin/pip install --no-index --find-links /packages 'coterie[bin]' >&2; venv/bin/python -m unittest first_test", "")
     root.prints("the wheel provides the CLI", "PATH=~/venv/bin:$PATH bash cli.sh")
-    root.follow_guide("python-applications.md", "python", ["mail.py"], ". venv/bin/activate; coterie-worker mail --pool processes >&2 & "
+    root.follow_guide("python-applications.md", "python", ["mail.py"], ". venv/bin/activate; coterie-worker mail >&2 & "
                       "python3 -c 'import mail; print(mail.send_welcome.enqueue(\"ada@example.org\").get(timeout=60))'", "sent to ada@example.org")
     root.install_tarball()
     use = "python -c 'import greetings; greetings.main()'"

@@ -159,7 +159,7 @@ class Deployment(contextlib.ExitStack):
         self.wait_for_nodes(*instances)
 
     def start_worker(self) -> None:
-        self.worker = self.manage("coterie_worker", "--pool=processes")
+        self.worker = self.manage("coterie_worker")
         self.worker.wait_for_log("ready for tasks")
 
     def manage(self, command: str, *arguments: str) -> Process:

@@ -168,9 +168,10 @@ def test_the_django_command_gives_each_task_a_fresh_connection(django_project, p
     assert worker.wait(PATIENCE) == 0
 
 
-@pytest.mark.parametrize("option, text", [("--time-limit=5", "add --pool processes"), ("--memory-limit=200000", "with a unit")])
+@pytest.mark.parametrize("option, text", [
+    ("--time-limit=5", "use --pool processes"), ("--preload", "use --pool processes"), ("--memory-limit=200000", "with a unit")])
 def test_invalid_limits(python, option, text):
-    assert text in python("-m", "coterie.tasks", "shop.tasks", option).communicate(timeout=PATIENCE)[0]
+    assert text in python("-m", "coterie.tasks", "shop.tasks", "--pool=threads", option).communicate(timeout=PATIENCE)[0]
     for limits in ({"time_limit": 0}, {"memory_limit": "1GiB"}, {"max_tasks_per_child": -1}):
         with pytest.raises(coterie.BadArgument):
             ProcessPool(**limits)

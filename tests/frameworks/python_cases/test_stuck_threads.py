@@ -55,8 +55,8 @@ def test_stuck_threads_are_logged_and_replaced_up_to_a_limit(queue, released, mo
 
 def test_the_commands_exit_although_a_task_is_stuck_in_a_thread_pool(django_project, python, queue):
     limited = "from coterie.tasks import _command, _worker; _worker.MAX_STUCK_THREADS = 1; _command.main()"
-    failing = python("-c", limited, "shop.pool_tasks", f"--queue={queue}")
-    stopped = python("-m", "django", "coterie_worker", "shop.pool_tasks", "--settings=shop.settings", f"--queue={queue}-django")
+    failing = python("-c", limited, "shop.pool_tasks", "--pool=threads", f"--queue={queue}")
+    stopped = python("-m", "django", "coterie_worker", "shop.pool_tasks", "--settings=shop.settings", "--pool=threads", f"--queue={queue}-django")
     for name in (queue, f"{queue}-django"):
         hang_in_thread_pool.using(queue=name).enqueue()
     read_until(stopped, "is stuck")

@@ -19,7 +19,9 @@ from shop.pool_tasks import process_id
 from support import PATIENCE, read_until
 from waiting import eventually
 
+all_pools = pytest.mark.parametrize("pool", ["--pool=threads", "--pool=processes", "--preload"])
 both_pools = pytest.mark.parametrize("pool", ["--pool=threads", "--pool=processes"])
+both_kinds_of_children = pytest.mark.parametrize("pool", ["--pool=processes", "--preload"])
 
 
 @pytest.fixture
@@ -79,7 +81,7 @@ def test_only_a_cancelled_attempt_takes_its_asyncio_tasks_along(queue):
     assert [one.done() for one in spawned] == [False, True]
 
 
-@both_pools
+@all_pools
 def test_hooks_enclose_the_tasks_of_each_process(start, queue, pool):
     worker = start(pool, "--concurrency=3", ready=None, setup="""
         import asyncio, atexit, os
@@ -101,12 +103,14 @@ def test_hooks_enclose_the_tasks_of_each_process(start, queue, pool):
         on_process_stop(lambda: 1 / 0)""")
     check = task(queue=queue, name="check")(lambda: None)
     assert all(result.get(PATIENCE) for result in [check.enqueue() for _ in range(6)])
-    output, processes = stop(worker), 3 if "processes" in pool else 1
-    assert [output.count(text) for text in ("process stops", "ZeroDivisionError", "process exits", "worker exits")] == [processes] * 3 + [1], output
+    output, processes = stop(worker), 1 if pool == "--pool=threads" else 3
+    imports = 4 if pool == "--pool=processes" else 1
+    assert [output.count(text) for text in ("process stops", "ZeroDivisionError", "process exits", "worker exits")] == [processes] * 3 + [imports], output
 
 
-def test_a_child_keeps_the_objects_of_the_workers_exit_handlers(start, queue, tmp_path):
-    worker = start("--pool=processes", "--max-tasks-per-child=1", setup="""
+@both_kinds_of_children
+def test_a_child_keeps_the_objects_of_the_workers_exit_handlers(start, queue, tmp_path, pool):
+    worker = start(pool, "--max-tasks-per-child=1", setup="""
         import atexit, tempfile
         atexit.register(tempfile.TemporaryDirectory(prefix="scratch", dir=".").cleanup)""")
     for _ in range(2):
@@ -117,14 +121,14 @@ def test_a_child_keeps_the_objects_of_the_workers_exit_handlers(start, queue, tm
 
 
 def test_a_worker_obeys_a_stop_signal_that_another_thread_receives(start):
-    worker = start(setup="""
+    worker = start("--pool=threads", setup="""
         import signal, threading
         threading.Thread(target=lambda: (input(), signal.raise_signal(signal.SIGTERM)), daemon=True).start()""")
     assert "stopping" in worker.communicate("\n", PATIENCE)[0] and worker.returncode == 0
 
 
 def test_a_worker_exits_although_its_shared_loop_is_stuck(start):
-    worker = start(setup="""
+    worker = start("--pool=threads", setup="""
         import threading
         from coterie.tasks import _hooks, on_process_start, on_process_stop
         _hooks.STOP_TIME = 0.1
@@ -242,16 +246,17 @@ def test_children_use_the_cluster_of_their_worker_in_any_directory(python, tmp_p
     assert script.returncode == 0 and not list(elsewhere.iterdir()), output
 
 
-def test_the_handlers_of_the_worker_receive_each_record_once(start, queue, tmp_path):
-    worker = start("--pool=processes", "--max-tasks-per-child=2", ready=None, setup="""
-        import atexit, contextlib, json, logging, logging.handlers, queue
+@both_kinds_of_children
+def test_the_handlers_of_the_worker_receive_each_record_once(start, queue, tmp_path, pool):
+    worker = start(pool, "--max-tasks-per-child=2", ready=None, setup="""
+        import atexit, contextlib, json, logging, logging.handlers, os, queue
         from coterie.tasks import running_task
 
         class Recording(logging.Handler):
             def emit(self, record):
                 trace = record.exc_info and logging.Formatter().formatException(record.exc_info)
                 with open("records", "a") as file:
-                    print(json.dumps({**vars(record), "exc_info": trace}, default=str), file=file)
+                    print(json.dumps({**vars(record), "exc_info": trace, "writer": os.getpid()}, default=str), file=file)
 
         def add_task(record):
             record.task = None
@@ -272,6 +277,7 @@ def test_the_handlers_of_the_worker_receive_each_record_once(start, queue, tmp_p
     records = [json.loads(line) for line in (tmp_path / "records").read_text().splitlines()]
     records = [one for one in records if one["name"] in ("shop", "coterie.tasks")]  # A slow client may warn.
     assert output.count("last words") == 1 and output.count("in log_and_fail") == 3 and len(records) == 8, output
+    assert {one["writer"] for one in records} == {worker.pid}
     for number in range(3):
         line, failure = records[2 * number:2 * number + 2]
         assert output.count(f"line {number} with <_io") == 1, output
@@ -279,7 +285,8 @@ def test_the_handlers_of_the_worker_receive_each_record_once(start, queue, tmp_p
         assert "in log_and_fail" in failure["exc_info"] and failure["exc_info"].endswith(f"\nValueError: declined {number}")
 
 
-def test_sentry_receives_each_failure_once(start, queue):
+@both_kinds_of_children
+def test_sentry_receives_each_failure_once(start, queue, pool):
     pytest.importorskip("sentry_sdk", reason="apt-get install python3-sentry-sdk")
     events = []
 
@@ -292,7 +299,7 @@ def test_sentry_receives_each_failure_once(start, queue):
 
     with http.server.HTTPServer(("127.0.0.1", 0), Sentry) as server:
         threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
-        worker = start("--pool=processes", "--max-tasks-per-child=1", setup=f"""
+        worker = start(pool, "--max-tasks-per-child=1", setup=f"""
             import time, sentry_sdk, sentry_sdk.transport, coterie.tasks._pool
 
             class Slow(sentry_sdk.transport.HttpTransport):
@@ -310,8 +317,9 @@ def test_sentry_receives_each_failure_once(start, queue):
     assert [(event["value"], event["stacktrace"]["frames"][-1]["function"]) for event in events] == [(f"declined {n}", "log_and_fail") for n in range(3)]
 
 
-def test_memory_limits_count_programs_but_not_what_was_imported(start, queue):
-    start("--pool=processes", "--memory-limit=100MiB", "--max-memory-per-child=100MiB", setup="model = b'x' * (150 << 20)")
+@both_kinds_of_children
+def test_memory_limits_count_programs_but_not_what_was_imported(start, queue, pool):
+    start(pool, "--memory-limit=100MiB", "--max-memory-per-child=100MiB", setup="model = b'x' * (150 << 20)")
     run_python = process_tasks.run_python.using(queue=queue)
     child = process_id.using(queue=queue).enqueue(60 << 20).get(PATIENCE)
     assert process_id.using(queue=queue).enqueue().get(PATIENCE) == child

@@ -80,7 +80,8 @@ def test_usage_errors(python, args, status, text):
 
 
 def test_the_django_command_discovers_tasks_and_recycles_connections(django_project, python, queue):
-    worker = python("-m", "django", "coterie_worker", "shop.process_tasks", "--settings=shop.settings", "--queue", queue, "--concurrency=1")
+    worker = python("-m", "django", "coterie_worker", "shop.process_tasks", "--settings=shop.settings", "--queue", queue, "--concurrency=1",
+                    "--pool=threads")
     read_until(worker, "ready for tasks")
     for function in [has_fresh_connection, has_fresh_connection_in_coroutine] * 2:
         result = function.using(queue=queue).enqueue()

@@ -1,9 +1,9 @@
 """A child process of a pool, which runs one task at a time.
 
-The worker sends ("start", Location), ("run", Delivery), ("stop", is_revoked) and ("reply", value).
-The child sends ("ready",), ("progress", text) and ("finished", Outcome). It waits for a reply to
-("report", Outcome), by which a task reports its own outcome, to ("wait_for_stop", seconds), to
-("has_timed_out", None), and to ("is_drained", None).
+The worker sends ("start", Location, its log handlers), ("run", Delivery), ("stop", is_revoked) and
+("reply", value). The child sends ("ready", its memory after the imports), ("progress", text) and
+("finished", Outcome). It waits for a reply to ("report", Outcome), by which a task reports its own
+outcome, to ("wait_for_stop", seconds), to ("has_timed_out", None), and to ("is_drained", None).
 """
 
 from __future__ import annotations
@@ -34,7 +34,8 @@ from ._channel import Channel
 from ._execution import Outcome
 from ._fork_server import exit_now, flush_output
 from ._hooks import process_hooks
-from ._logs import LogForwarding
+from ._logs import forward_logs
+from ._memory import private_memory
 from ._signals import WaitForStop, handling_stop_signals
 
 SHUTDOWN_DELAY = 5.0  # After a signal for all processes, the worker has this long to react.
@@ -96,7 +97,7 @@ class RemoteTask(Delivery):
         return bool(self._ask("has_timed_out", None))
 
 
-def serve_tasks(descriptors: Sequence[int], logs: LogForwarding,
+def serve_tasks(descriptors: Sequence[int],
                 execute: Callable[[Task, WaitForStop], Outcome]) -> None:
     """Runs tasks in the main thread until the worker closes the channel.
 
@@ -108,8 +109,10 @@ def serve_tasks(descriptors: Sequence[int], logs: LogForwarding,
     faulthandler.register(signal.SIGUSR2, stack_file, all_threads=False, chain=True)
     faulthandler.enable(stack_file, all_threads=False)
     channel, log_channel = map(_channel_at, sockets)
-    logs.send_to(log_channel)
-    use_cluster_at(channel.receive()[1])
+    _, location, handlers = channel.receive()
+    forward_logs(handlers, log_channel)
+    use_cluster_at(location)
+    initial_memory = private_memory(os.getpid())
     tasks: queue.SimpleQueue[RemoteTask | None] = queue.SimpleQueue()
     threading.Thread(target=_listen, args=(channel, tasks), name="coterie", daemon=True).start()
     task: RemoteTask | None = None
@@ -120,7 +123,7 @@ def serve_tasks(descriptors: Sequence[int], logs: LogForwarding,
             task._was_signalled = True
 
     with handling_stop_signals(on_signal), process_hooks():
-        channel.send("ready")
+        channel.send("ready", initial_memory)
         while task := tasks.get():
             outcome = execute(cast(Task, task), task._wait_for_stop)
             flush_output()
@@ -136,30 +139,32 @@ def _channel_at(descriptor: int) -> Channel:
 
 
 @contextlib.contextmanager
-def exiting_child() -> Iterator[None]:
-    """Runs the exit handlers that are registered inside the block, and then ends the process.
+def exiting_child(is_fork: bool) -> Iterator[None]:
+    """Runs the child's own exit handlers after the block, and then ends the process.
 
-    The worker's handlers could delete what it still uses, and so could their objects' finalizers
-    after atexit._clear(). Handlers run in reverse order, so the exit precedes those of the worker.
+    A fork also has the worker's handlers. They could delete what the worker still uses, and so
+    could their objects' finalizers after atexit._clear(). Handlers run in reverse order, so the
+    exit precedes them.
     """
     error = None
 
     def finish_reporting() -> None:
         try:
             close_at_exit()
-            if sentry := sys.modules.get("sentry_sdk"):  # Its own handler belongs to the worker.
+            if sentry := sys.modules.get("sentry_sdk"):  # A fork skips its exit handler.
                 sentry.flush()
             logging.shutdown()
         finally:
             exit_now(error)
 
-    atexit.register(finish_reporting)
+    if is_fork:
+        atexit.register(finish_reporting)
     try:
         yield
     except BaseException as raised:
         error = raised
     atexit._run_exitfuncs()
-    finish_reporting()  # A task has cleared the handlers.
+    finish_reporting()
 
 
 def _listen(channel: Channel, tasks: queue.SimpleQueue[RemoteTask | None]) -> None:

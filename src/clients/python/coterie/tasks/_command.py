@@ -9,6 +9,7 @@ import importlib
 import logging
 import os
 import re
+import stat
 import sys
 from typing import Any, Iterator, Mapping
 
@@ -18,6 +19,7 @@ from .._shared import require_node, set_main_module
 from ._execution import log
 from ._fork_server import flush_output
 from ._pool import ProcessPool
+from ._relaunch import Relaunch, take_descriptors
 from ._signals import handling_stop_signals
 from ._slots import has_slot_threads
 from ._worker import DEFAULT_CONCURRENCY, TaskWorker
@@ -31,10 +33,15 @@ def add_options(parser: argparse.ArgumentParser) -> None:
                         help="Process this queue; repeat for several. Default: all tasks' queues.")
     parser.add_argument("--concurrency", type=int, default=DEFAULT_CONCURRENCY, metavar="N",
                         help="Run this many tasks of each queue at once. Default: %(default)s.")
-    parser.add_argument("--pool", choices=("threads", "processes"), default="threads",
-                        help="Run tasks in threads, or in child processes, which can be killed and "
-                        "recycled. Default: %(default)s.")
-    limits = parser.add_argument_group("limits of --pool processes, which are off by default")
+    parser.add_argument("--pool", choices=("processes", "threads"),
+                        help="Run tasks in child processes, which are killed after a timeout, or "
+                        "in threads, which share memory. Default: processes on Linux, and "
+                        "threads elsewhere.")
+    parser.add_argument("--preload", action="store_true",
+                        help="Fork the processes after importing the application, instead of "
+                        "importing it in each. This saves memory, but they share every connection "
+                        "that was opened at import.")
+    limits = parser.add_argument_group("limits of processes, which are off by default")
     limits.add_argument("--time-limit", type=float, metavar="SECONDS",
                         help="Kill a task that has run for this long.")
     limits.add_argument("--memory-limit", type=size, metavar="SIZE",
@@ -61,33 +68,47 @@ def size(text: str) -> int:
                                      "e.g. 500MB or 2GiB")
 
 
-def _pool_of(options: Mapping[str, Any]) -> ProcessPool | None:
+def _pool_of(options: Mapping[str, Any], is_command_line: bool) -> ProcessPool | None:
     limits = {field.name: options[field.name] for field in dataclasses.fields(ProcessPool)
               if options[field.name] is not None}
-    if options["pool"] == "processes":
+    default = "processes" if sys.platform == "linux" and is_command_line else "threads"
+    if (options["pool"] or default) == "processes":
         return ProcessPool(**limits)
-    if limits:
-        raise BadArgument(f"--{min(limits).replace('_', '-')} does not apply to threads: add "
-                          "--pool processes")
+    if limits or options["preload"]:
+        name = min(limits, default="preload").replace("_", "-")
+        raise BadArgument(f"--{name} does not apply to threads: use --pool processes")
     return None
 
 
-def run(worker_class: type[TaskWorker], options: Mapping[str, Any]) -> None:
-    """Imports the modules, and runs a worker until a signal or a permanent error stops it."""
+def run(worker_class: type[TaskWorker], options: Mapping[str, Any], *,
+        is_command_line: bool = True) -> None:
+    """Imports the modules, and runs a worker until a signal or a permanent error stops it.
+
+    In a child that `Relaunch` has started, it serves tasks instead, and ends the process. Without
+    `is_command_line`, the caller is a program that must not run again, so children are forks.
+    """
+    descriptors = take_descriptors()
+    pool = _pool_of(options, is_command_line)
+    relaunch = Relaunch() if pool and is_command_line and not options["preload"] else None
     if options["start"]:
         require_node()
     if options["modules"]:
         set_main_module(options["modules"][0])
     for module in options["modules"]:
         importlib.import_module(module)
-    worker = worker_class(options["queue"], concurrency=options["concurrency"],
-                          pool=_pool_of(options))
+    worker = worker_class(options["queue"], concurrency=options["concurrency"], pool=pool)
     level = options["log_level"] and options["log_level"].upper()
     if level:
         logging.getLogger("coterie").setLevel(level)
     if not log.hasHandlers():
         logging.basicConfig(level=level or "INFO",
                             format="%(asctime)s %(levelname)s %(name)s: %(message)s")
+    if descriptors:
+        worker._serve_in_child(descriptors, is_fork=False)
+    worker._relaunch = relaunch
+    if pool and not relaunch:
+        worker._before_fork()
+        _warn_of_shared_sockets()
 
     def on_signal(number: int, frame: object) -> None:
         if worker._is_finishing:
@@ -99,6 +120,17 @@ def run(worker_class: type[TaskWorker], options: Mapping[str, Any]) -> None:
     with handling_stop_signals(on_signal), worker:
         log.info("ready for tasks from: %s", ", ".join(worker.queues))
         worker.wait()
+
+
+def _warn_of_shared_sockets() -> None:
+    """It does not refuse them, because some libraries reconnect after a fork."""
+    sockets = 0
+    for descriptor in map(int, os.listdir("/dev/fd")):
+        with contextlib.suppress(OSError):  # The listing's own descriptor is closed.
+            sockets += descriptor > 2 and stat.S_ISSOCK(os.fstat(descriptor).st_mode)
+    if sockets:
+        log.warning("all processes share the application's open sockets (%d), so a task can "
+                    "receive another's response: connect in an @on_process_start function", sockets)
 
 
 @contextlib.contextmanager

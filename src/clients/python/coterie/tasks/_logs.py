@@ -1,8 +1,8 @@
 """Passes the log records of a pool's children to the worker's handlers.
 
-A handler that a child inherits may depend on a thread, a connection or a file's rotation, which
-only the worker has. The child therefore filters and formats each record, with the task's context
-at hand, and the worker's copy of the same handler emits it. Loggers see each record only once.
+Only one process may rotate a file, and a handler that a fork inherits may depend on a thread or a
+connection of the worker. The child therefore filters and formats each record, with the task's
+context at hand, and the worker's copy of the same handler emits it. Loggers see each record once.
 """
 
 from __future__ import annotations
@@ -23,17 +23,12 @@ _FORK_SAFE = (logging.StreamHandler, logging.FileHandler)
 
 
 class LogForwarding:
-    """Create it before the fork, so that both sides have the same list of handlers."""
+    """The worker's side. A child passes `names` to `forward_logs`."""
 
     def __init__(self) -> None:
-        loggers = [logging.root, *logging.root.manager.loggerDict.values()]
-        handlers = (one for logger in loggers for one in getattr(logger, "handlers", ()))
-        self._handlers = [one for one in dict.fromkeys(handlers) if type(one) not in _FORK_SAFE]
-
-    def send_to(self, channel: Channel) -> None:
-        """Redirects the handlers in a child. Logging blocks while the channel is full."""
-        for index, handler in enumerate(self._handlers):
-            _redirect(handler, index, channel)
+        handlers = _handlers_by_name()
+        self.names = list(handlers)
+        self._handlers = list(handlers.values())
 
     def receive_from(self, channel: Channel) -> None:
         """Emits a child's records in the worker until the channel closes."""
@@ -44,6 +39,23 @@ class LogForwarding:
                 if exception:
                     record.exc_info = _exc_info(record.exc_text or "", *exception)
                 _emit(self._handlers[index], record, text)
+
+
+def forward_logs(names: list[str], channel: Channel) -> None:
+    """Redirects the handlers that the worker also has. Logging blocks while the channel is full."""
+    for name, handler in _handlers_by_name().items():
+        if name in names:
+            _redirect(handler, names.index(name), channel)
+
+
+def _handlers_by_name() -> dict[str, logging.Handler]:
+    """A handler has the same name in all processes that have configured logging alike."""
+    names: dict[logging.Handler, str] = {}
+    for name, logger in [("", logging.root), *sorted(logging.root.manager.loggerDict.items())]:
+        for position, handler in enumerate(getattr(logger, "handlers", ())):
+            if type(handler) not in _FORK_SAFE:
+                names.setdefault(handler, f"{name} {position} {type(handler).__qualname__}")
+    return {name: handler for handler, name in names.items()}
 
 
 def _redirect(handler: logging.Handler, index: int, channel: Channel) -> None:

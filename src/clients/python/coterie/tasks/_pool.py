@@ -11,6 +11,7 @@ import socket
 import tempfile
 import time
 from dataclasses import dataclass, replace
+from operator import methodcaller
 from typing import IO, Any, Callable, Iterator, cast
 
 from .. import BadArgument, Duration, Failure, Task
@@ -44,7 +45,8 @@ class ProcessPool:
 
     A process is replaced after `max_tasks_per_child` tasks, or after a task that has left it with
     more than `max_memory_per_child` bytes. Both memory limits count the private memory of the
-    process and of the programs that it has started. They need Linux, and the pool needs fork().
+    process and of the programs that it has started, except for what the application's imports use.
+    They need Linux, and the pool needs fork().
     """
 
     time_limit: Duration | None = None
@@ -84,10 +86,7 @@ class PoolRunner:
         self._withheld_by: Task | None = None
 
     def start(self, *, wait: bool = True) -> _Child:
-        """Returns the child, which it forks if necessary. With `wait`, the child is ready."""
-        if self._child and self._child.is_ready and self._child.has_exited():
-            log.warning("replacing the idle process %d, which has exited", self._child.pid)
-            self.close()
+        """Returns the child, which it forks if necessary. `wait` is for `_Child.await_ready`."""
         with _failing_the_pool():
             self._child = self._child or _Child(self._server, self._logs, self._stopping)
             if wait:
@@ -97,6 +96,11 @@ class PoolRunner:
     def run(self, context: TaskContext, handler: Handler, message: dict[str, Any]) -> Outcome:
         """Runs the task. The caller must report the outcome, and then call `resume`."""
         task, child = context.delivery, self.start()
+        if child.has_died_idle():  # Starting its replacement must not use up the task's timeout.
+            log.warning("replacing the idle process %d, which has exited", child.pid)
+            self._is_spent = True
+            self._withhold_slot(task)
+            return methodcaller("requeue")
         with _failing_the_pool():
             ending = child.run(task, self._pool, lambda: self._withhold_slot(task))
         self._is_spent = (isinstance(ending, Failure)
@@ -154,7 +158,7 @@ class _Child:
             ours, theirs = _socket_pair(cleanup)
             self._log_socket, their_logs = _socket_pair(cleanup)
             self._channel = Channel(ours)
-            self._channel.send("start", location())
+            self._channel.send("start", location(), logs.names)
             with theirs, their_logs:
                 self._lifeline = cleanup.enter_context(
                     server.fork(theirs.fileno(), their_logs.fileno(), self._stack_file.fileno()))
@@ -166,17 +170,21 @@ class _Child:
         self._logging = start_handler(
             "coterie-logs", lambda: logs.receive_from(Channel(self._log_socket)))
         self.tasks = 0
-        self.is_ready = False
+        self._is_starting = True
+        self._initial_memory = 0
         self._stopping = stopping
         self._was_killed = False
 
     def await_ready(self) -> None:
-        if not self.is_ready:
+        """Also returns if the child dies in a shutdown, whose signal it may not handle yet."""
+        if self._is_starting:
+            self._is_starting = False
             with contextlib.suppress(ConnectionError):
                 if self._channel.socket in _wait_for([self._channel.socket, self._lifeline], None):
-                    self.is_ready = bool(self._channel.receive())
+                    self._initial_memory = self._channel.receive()[1]
                     return
-            raise ChildProcessError(f"a new process {self._cause_of_death()}")
+            if not self._stopping.wait(SIGNAL_SPREAD):
+                raise ChildProcessError(f"a new process {self._cause_of_death()}")
 
     def run(self, task: Task, pool: ProcessPool,
             before_report: Callable[[], None]) -> Outcome | Failure:
@@ -250,7 +258,11 @@ class _Child:
         return None
 
     def exceeds(self, memory: int | None) -> bool:
-        return memory is not None and memory_of_group(self.pid) > memory
+        return memory is not None and memory_of_group(self.pid) - self._initial_memory > memory
+
+    def has_died_idle(self) -> bool:
+        """An idle child sends nothing, and its channel closes before the server reports an exit."""
+        return bool(_wait_for([self._channel.socket, self._lifeline], 0))
 
     def has_exited(self, timeout: float = 0) -> bool:
         return bool(_wait_for([self._lifeline], timeout))

@@ -26,7 +26,7 @@ from ._execution import (
     POLL_INTERVAL, Handler, Outcome, Runner, TaskContext, cancellable, execute, label, log,
     log_own_dead_letter, run_task)
 from ._failures import FailureHooks
-from ._fork_server import ForkServer
+from ._fork_server import ChildMain, ForkServer
 from ._hooks import process_hooks, start_hooks
 from ._logs import LogForwarding
 from ._loops import run_on_loop, use_single_loop
@@ -71,6 +71,7 @@ class TaskWorker:
         self._concurrency = concurrency
         self._has_schedules = schedules
         self._pool = pool
+        self._relaunch: ChildMain | None = None  # With it, children import the application.
         self._new_runner: Callable[[], PoolRunner] | None = None
         self._started_runners: list[PoolRunner] = []  # Each waits for a slot to take it.
         self._cleanup = contextlib.ExitStack()  # It closes after the last slot has ended.
@@ -202,26 +203,28 @@ class TaskWorker:
     def _start_fork_server(self, pool: ProcessPool) -> None:
         self._before_fork()
         logs = LogForwarding()
-        server = ForkServer(functools.partial(self._serve_in_child, logs))
+        server = ForkServer(self._relaunch or self._serve_in_child)
         self._cleanup.callback(server.close)
         self._new_runner = functools.partial(PoolRunner, pool, server, logs, self._stopping)
 
     def _run_start_hooks(self) -> None:
-        """This precedes the first delivery, because hooks must not use up a task's timeout."""
+        """This precedes the first delivery, so that imports and hooks use up no task's timeout."""
         if not self._new_runner:
             if any(map(inspect.iscoroutinefunction, start_hooks)):
                 use_single_loop()
             self._cleanup.enter_context(process_hooks())
-        elif start_hooks:
+        elif start_hooks or self._relaunch:
             for _ in range(len(self.queues) * int(self._concurrency)):
                 self._started_runners.append(runner := self._new_runner())
                 self._cleanup.callback(runner.close)
             try:
-                for wait in (False, True):  # The children run their hooks at the same time.
+                for wait in (False, True):  # The children start at the same time.
                     for runner in self._started_runners:
                         runner.start(wait=wait)
             except PoolFailed as error:
-                raise Error(str(error)) from None
+                remedy = ("; if the application cannot be imported by several processes, use "
+                          "--pool threads" if self._relaunch else "")
+                raise Error(f"{error}{remedy}") from None
 
     def _start_failure_hooks(self, name: str) -> None:
         """This precedes the first delivery, at which an entry can already expire."""
@@ -321,13 +324,15 @@ class TaskWorker:
             except Error as error:
                 log.warning("cannot raise the attempts of queue %s: %s", name, error)
 
-    @exiting_child()
-    def _serve_in_child(self, logs: LogForwarding, descriptors: Sequence[int]) -> None:
-        try:
-            serve_tasks(descriptors, logs, lambda delivery, wait_for_stop: execute(
-                delivery, self._find_handler, self._run_task, wait_for_stop))
-        finally:
-            self._after_last_task()
+    def _serve_in_child(self, descriptors: Sequence[int], *, is_fork: bool = True) -> None:
+        """Runs the tasks of the worker that has started this process, and then ends the process."""
+        with exiting_child(is_fork):
+            try:
+                self._middleware = middleware()
+                serve_tasks(descriptors, lambda delivery, wait_for_stop: execute(
+                    delivery, self._find_handler, self._run_task, wait_for_stop))
+            finally:
+                self._after_last_task()
 
     # ---- supervising
 

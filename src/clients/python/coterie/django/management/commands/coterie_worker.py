@@ -1,5 +1,6 @@
 """The command `manage.py coterie_worker`."""
 
+import sys
 from argparse import ArgumentParser
 from typing import Any
 
@@ -12,6 +13,7 @@ from ...worker import DjangoWorker
 
 class Command(BaseCommand):
     help = _command.DESCRIPTION
+    _is_command_line = False  # A program can also call the command, e.g. with `call_command`.
 
     def add_arguments(self, parser: ArgumentParser) -> None:
         parser.add_argument("modules", nargs="*", metavar="MODULE", help="Import this module in "
@@ -19,11 +21,12 @@ class Command(BaseCommand):
         _command.add_options(parser)
 
     def run_from_argv(self, argv: list[str]) -> None:
+        self._is_command_line = argv[1:] == sys.argv[1:]
         with _command.exiting_despite_stuck_threads():
             super().run_from_argv(argv)
 
     def handle(self, *args: str, **options: Any) -> None:
         try:
-            _command.run(DjangoWorker, options)
+            _command.run(DjangoWorker, options, is_command_line=self._is_command_line)
         except Error as error:
             raise CommandError(str(error)) from error
