@@ -51,6 +51,13 @@ def test_imports_have_no_cycle_and_point_downwards():
             if layer_of(target) > layer_of(module)] == []
 
 
+def test_no_index_is_an_assignment() -> None:
+    """Python 3.9 cannot parse `items[key := value]`, and mypy does not report that."""
+    assert [(path.name, node.lineno) for path in pathlib.Path(coterie.__file__).parent.rglob("*.py")
+            for node in ast.walk(ast.parse(path.read_text()))
+            if isinstance(node, ast.Subscript) and isinstance(node.slice, ast.NamedExpr)] == []
+
+
 def test_no_task_comes_from_the_task_factory_of_the_application() -> None:
     """These functions use that factory, unless they get tasks."""
     calls = re.compile(r"create_task\(|ensure_future\(|TaskGroup|asyncio\.(gather|wait_for)\(")

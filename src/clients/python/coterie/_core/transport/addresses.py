@@ -142,6 +142,7 @@ class Addresses:
         checks = {self._failover.runtime.spawn(self.check(one, True)): one for one in self._record}
         while checks:
             for check in (await asyncio.wait(checks, return_when=asyncio.FIRST_COMPLETED))[0]:
-                if self._record[node := checks.pop(check)].has_quorum:
+                node = checks.pop(check)
+                if self._record[node].has_quorum:
                     return node
         return None
