@@ -73,30 +73,28 @@ kernel::kernel(const options& o, recovered_state r, const times& now, std::uint6
 
 kernel::~kernel() = default;
 
-/// Clients have a fallback for each option of level 6, and requests for the features of earlier levels wait.
-result<void> kernel::level_for_call(feature_level needed, instant asked, bool& for_good) {
-  return needed >= level_with::safe_resends ? level_for_clients(needed, asked, for_good) : levels.has(needed, for_good);
-}
-
 // After errc::not_found, a client drops to weaker guarantees. So a new cluster gets a moment to raise its level, and a
 // quorum must confirm that this node is not merely behind.
-result<void> kernel::level_for_clients(feature_level needed, instant asked, bool& for_good) {
+result<void> kernel::level_for_call(feature_level needed, instant asked, bool& for_good) {
   auto ok = levels.has(needed, for_good);
   if (ok) return ok;
-  if (opt.gossip_only) {
-    for_good = true;
-    return fail(errc::not_found, "a node that runs with --gossip-only has neither client sessions nor cache leases");
-  }
-  if (!replica) {
-    for_good = true;
-    return ok;
-  }
+  if (!replica) return fail(errc::no_quorum, ok.error().message);
+  if (!outbox::quorum_contact(&*replica, ctx.now.steady))
+    return fail(errc::no_quorum, "no contact with a majority of the voters: nothing was done; see coterie status");
+  if (level() < base_level) return ok;
   const auto waited = ctx.now.steady - asked;
   if (!for_good && waited >= 250ms && !levels.report().waits_for.empty()) {
     for_good = reads.is_younger_than(waited);
     if (!for_good) reads.refresh();
   }
   return for_good ? result<void>(fail(errc::not_found, ok.error().message, needed)) : ok;
+}
+
+result<void> kernel::level_for_clients(bool& for_good) const {
+  auto ok = levels.has(base_level, for_good);
+  for_good = for_good || !replica;  // The client tries another node.
+  if (!opt.gossip_only) return ok;
+  return fail(errc::not_found, "a node that runs with --gossip-only has neither client sessions nor cache leases");
 }
 
 void kernel::submit(const admitted_call& c, machine::command_body command, write_plan plan) {

@@ -60,7 +60,6 @@ struct kernel {
   /// Calls `go` with the remaining time once the cluster has the level of the request, or refuses the call.
   template <class Go>
   void at_level(const admitted_call& c, Go&& go) {
-    if (c.level == first_level) return go(c.timeout);
     const auto is_ready = [this, needed = c.level, asked = ctx.now.steady](bool& for_good) {
       return level_for_call(needed, asked, for_good);
     };
@@ -68,10 +67,12 @@ struct kernel {
   }
   /// Returns the feature level of this node's state.
   feature_level level() const { return replica ? replica->machine().globals().level : first_level; }
-  /// Fails while the cluster lacks the level, and sets `for_good` if the call should not wait for it.
+  /// Fails while the cluster lacks the level, and sets `for_good` if the call should not wait for it. During an
+  /// upgrade, a level above `base_level` fails with errc::not_found and that level.
   result<void> level_for_call(feature_level, instant asked, bool& for_good);
-  /// Like levels::has(), but fails with errc::not_found and the level during an upgrade, so that the client falls back.
-  result<void> level_for_clients(feature_level, instant asked, bool& for_good);
+  /// Does the same for client sessions and cache leases. A gossip-only node fails with errc::not_found, so that the
+  /// client falls back.
+  result<void> level_for_clients(bool& for_good) const;
 
   options opt;
   recovered_state initial;  ///< until the cluster is formed

@@ -34,9 +34,8 @@ enum class effect : std::uint8_t {
 
 /// Says when the submitting node sends a command again after the answer errc::unavailable.
 enum class resubmit : std::uint8_t {
-  if_asked,        ///< Only if the answer's value is not 0. That value is the delay in milliseconds.
-  always,          ///< The leader prepared it for a state that has changed since.
-  until_complete,  ///< As `if_asked`, but a part is already done, so it continues even if its caller is gone.
+  if_asked,  ///< Only if the answer's value is not 0. That value is the delay in milliseconds.
+  always,    ///< The leader prepared it for a state that has changed since.
 };
 
 /// Commands wait for room in lanes, which take turns in the order of their groups and names. The lane with an empty

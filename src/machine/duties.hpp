@@ -49,7 +49,7 @@ struct outlook {
   const std::map<node_id, std::map<std::string, std::string>>* tags = nullptr;
   /// A time that became due while its line was waiting is not missed.
   const waiting_lines* waiting = nullptr;
-  /// Nodes that get no runs, and lose their jobs to others.
+  /// Nodes that get no runs.
   std::vector<node_id> avoided{};
 
   /// Returns `given_up` for the jobs of one runner, taking its grace period into account.
@@ -94,7 +94,7 @@ class duty_plan {
 
 struct due_work {
   std::vector<command_body> commands;
-  bool all = true;  ///< If false, more is due: it found no room, or its node has much to do.
+  bool all = true;  ///< If false, more is due than there was room for.
   waiting_lines waiting{};
 };
 

@@ -7,8 +7,6 @@
 
 #include <fmt/format.h>
 
-#include "base/hash.hpp"
-
 namespace coterie::machine {
 
 const char* to_string(member_change c) {
@@ -354,18 +352,6 @@ std::vector<std::pair<session_epoch, node_id>> registry::owners(std::string_view
   for (const auto epoch : with->second)
     if (may_own(epoch, runner)) out.emplace_back(epoch, placement_id(*session(epoch)));
   return out;
-}
-
-session_epoch first_for(std::string_view job, const std::vector<std::pair<session_epoch, node_id>>& owners) {
-  session_epoch best;
-  std::uint64_t best_weight = 0;
-  for (const auto& [epoch, node] : owners) {
-    const auto weight = rendezvous_weight(job, node);
-    if (best && weight <= best_weight) continue;
-    best = epoch;
-    best_weight = weight;
-  }
-  return best;
 }
 
 // ---- storage -------------------------------------------------------------------------------------------------------

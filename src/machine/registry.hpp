@@ -17,9 +17,6 @@
 
 namespace coterie::machine {
 
-/// The rendezvous-first of these for the job; zero = there is none.
-session_epoch first_for(std::string_view job, const std::vector<std::pair<session_epoch, node_id>>& owners);
-
 /// Runs of that runner take none of the session's places.
 inline bool is_apart(const session_record& s, std::string_view runner) {
   return std::binary_search(s.apart.begin(), s.apart.end(), runner);

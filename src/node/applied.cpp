@@ -28,6 +28,7 @@ bool node::settle_log() {
     if (!relay_up.on_answer(r)) on_read_state(r);
   for (const auto& r : relay_up.take_reads()) on_read_state(r);
   each_service(*this, [](auto& service) { service.on_log_settled(); });
+  early.on_level(level());
   for (const auto& done : reads.take()) ctx.work_on({done.call}, [&] { done.serve({done.call, done.deadline}); });
   return reads.ask() || busy;
 }

@@ -25,8 +25,7 @@ result<void> node::admit(const wire::request& r, const wire::operation& rule) co
                                                genesis ? genesis->situation() : ""));
   if (!r.client.session && rule.needs == wire::prerequisite::client_session)
     return fail(errc::bad_argument, "this request needs a client session");
-  // An earlier version would ignore the client's header, and execute the command for this node.
-  if (r.client.session && level() < level_with::client_sessions)
+  if (r.client.session && level() < base_level)
     return fail(errc::unavailable, "this node does not know the client session yet: use another node");
   return {};
 }

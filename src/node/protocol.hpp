@@ -67,9 +67,7 @@ struct response_list<T> : overview_responses {};
 /// Returns an overview of all services in the cluster. It needs no quorum.
 struct get_services {
   using response_type = services_info;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::none, first_level, admitted::while_stopping};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::none, admitted::while_stopping}; }
 };
 
 using overview_requests = type_list<get_services>;
@@ -121,7 +119,7 @@ struct response_list<T> : comparison_responses {};
 struct start_comparison {
   using response_type = done;
   static constexpr operation traits() {
-    return {access_mode::write, prerequisite::formed_cluster, first_level, admitted::normally,
+    return {access_mode::write, prerequisite::formed_cluster, admitted::normally,
             "it is an operator's task, and makes every member read all its data"};
   }
 };
@@ -130,7 +128,7 @@ struct start_comparison {
 struct get_comparison {
   using response_type = comparison_info;
   static constexpr operation traits() {
-    return {access_mode::read, prerequisite::formed_cluster, first_level, admitted::normally,
+    return {access_mode::read, prerequisite::formed_cluster, admitted::normally,
             "the status has the result as a condition"};
   }
 };

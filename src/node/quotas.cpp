@@ -27,22 +27,17 @@ void add_quota_conditions(const machine::machine& m, wall_time now, wire::condit
         std::string(remedy)));
   };
   const auto& max = m.max();
-  const auto level = m.globals().level;
   const auto& kv = kv_in(m);
   constexpr std::string_view store = "the key-value store", cluster = "the cluster";
   constexpr std::string_view fewer_keys = "remove keys, or give them a TTL";
-  if (level < level_with::kv_on_disk) {
-    check(store, kv.memory_bytes(), max.kv_memory_bytes, "bytes", "remove keys, or upgrade all nodes");
-  } else {
-    check(store, kv.all().size(), max.kv_keys, "keys", fewer_keys);
-    check(store, kv.bytes(), max.kv_bytes, "bytes of values", fewer_keys);
-  }
-  check(cluster, journals_in(m).quota_used(level), max.journals, "journals",
+  check(store, kv.all().size(), max.kv_keys, "keys", fewer_keys);
+  check(store, kv.bytes(), max.kv_bytes, "bytes of values", fewer_keys);
+  check(cluster, journals_in(m).quota_used(), max.journals, "journals",
         "reuse journals, or let the entries of unused ones expire");
   check(cluster, queues_in(m).all().size(), max.queues, "queues", "remove unused queues");
-  check(cluster, jobs_in(m).quota_used(level), max.jobs, "jobs", "remove unused jobs");
+  check(cluster, jobs_in(m).quota_used(), max.jobs, "jobs", "remove unused jobs");
   check(cluster, locks_in(m).all().size(), max.locks, "held locks", "release locks that are no longer needed");
-  check(cluster, tokens_in(m).quota_used(level, now), max.tokens, "API tokens", "remove unused tokens");
+  check(cluster, tokens_in(m).quota_used(now), max.tokens, "API tokens", "remove unused tokens");
   const auto& clients = clients_in(m);
   check(cluster, clients.all().size(), max.clients, "client sessions", "close unused clients");
   check("an API token", clients.most_sessions_of_a_token(), max.clients_per_token, "client sessions",

@@ -225,9 +225,7 @@ struct response_list<T> : cluster_responses {};
 /// Returns the node's state, the health conditions and the counters.
 struct get_status {
   using response_type = status_info;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::none, first_level, admitted::while_stopping};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::none, admitted::while_stopping}; }
 };
 
 /// Lists the members as this node sees them.
@@ -235,17 +233,13 @@ struct get_members {
   bool places = true;  ///< in the relay tree, which take long to find in a large cluster
 
   using response_type = member_list;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::none, first_level, admitted::while_stopping};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::none, admitted::while_stopping}; }
 };
 
 /// Responds with `done`, and then streams a membership_event with a snapshot and one for each later change.
 struct watch_members {
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::none, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::none, admitted::normally}; }
 };
 
 /// Waits until the cluster has formed and has a leader, and every member sees `count` members alive.
@@ -254,7 +248,7 @@ struct wait_members {
 
   using response_type = member_list;
   static constexpr operation traits() {
-    return {access_mode::read, prerequisite::none, first_level, admitted::normally, "clients can poll the members"};
+    return {access_mode::read, prerequisite::none, admitted::normally, "clients can poll the members"};
   }
 };
 
@@ -267,9 +261,7 @@ struct follow_events {
   std::string lock{};
 
   using response_type = event_out;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::none, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::none, admitted::normally}; }
   std::size_t response_limit() const { return follow ? 0 : 4 * largest_item; }
 };
 
@@ -279,8 +271,7 @@ struct explain_member {
 
   using response_type = explanation;
   static constexpr operation traits() {
-    return {access_mode::read, prerequisite::none, first_level, admitted::while_stopping,
-            "it is a diagnostic of the CLI"};
+    return {access_mode::read, prerequisite::none, admitted::while_stopping, "it is a diagnostic of the CLI"};
   }
 };
 
@@ -290,8 +281,7 @@ struct get_round_trip {
 
   using response_type = round_trip;
   static constexpr operation traits() {
-    return {access_mode::read, prerequisite::none, first_level, admitted::while_stopping,
-            "it is a diagnostic of the CLI"};
+    return {access_mode::read, prerequisite::none, admitted::while_stopping, "it is a diagnostic of the CLI"};
   }
 };
 
@@ -302,8 +292,7 @@ struct init_without {
 
   using response_type = done;
   static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, first_level, admitted::normally,
-            "no token exists before the cluster has formed"};
+    return {access_mode::write, prerequisite::log, admitted::normally, "no token exists before the cluster has formed"};
   }
 };
 
@@ -313,8 +302,7 @@ struct discard_record {
 
   using response_type = done;
   static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, first_level, admitted::normally,
-            "no token exists before the cluster has formed"};
+    return {access_mode::write, prerequisite::log, admitted::normally, "no token exists before the cluster has formed"};
   }
 };
 
@@ -325,16 +313,14 @@ struct set_tags {
   std::vector<std::string> remove;
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::none, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::none, admitted::normally}; }
 };
 
 /// Removes this node from the cluster and stops it.
 struct leave_cluster {
   using response_type = done;
   static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, first_level, admitted::under_overload,
+    return {access_mode::write, prerequisite::log, admitted::under_overload,
             "only the owner of the node's process may end it"};
   }
 };
@@ -345,9 +331,7 @@ struct remove_node {
   std::string node;
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::formed_cluster, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::formed_cluster, admitted::normally}; }
 };
 
 /// Makes the named voter the leader, and responds when it leads.
@@ -355,17 +339,13 @@ struct transfer_leadership {
   std::string node;
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::formed_cluster, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::formed_cluster, admitted::normally}; }
 };
 
 /// Returns whether any one node can be stopped now. Fails with errc::no_quorum without a leader.
 struct get_replaceable {
   using response_type = replaceable_info;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::log, first_level, admitted::while_stopping};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::log, admitted::while_stopping}; }
 };
 
 /// Sets the duration of read leases (docs/internals/consensus.md 1.8) to between 50 ms and 1 s, or to 0 for none.
@@ -374,8 +354,7 @@ struct set_read_lease {
 
   using response_type = done;
   static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, first_level, admitted::normally,
-            "operators tune consensus with the CLI"};
+    return {access_mode::write, prerequisite::log, admitted::normally, "operators tune consensus with the CLI"};
   }
 };
 
@@ -385,8 +364,7 @@ struct set_lead_zone {
 
   using response_type = done;
   static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, level_with::lead_by_distance, admitted::normally,
-            "operators tune consensus with the CLI"};
+    return {access_mode::write, prerequisite::log, admitted::normally, "operators tune consensus with the CLI"};
   }
 };
 
@@ -395,25 +373,19 @@ struct hold_level {
   bool hold = false;
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::formed_cluster, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::formed_cluster, admitted::normally}; }
 };
 
 /// Returns which nodes have which plugins. It needs no quorum.
 struct get_plugins {
   using response_type = plugins_info;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::none, first_level, admitted::while_stopping};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::none, admitted::while_stopping}; }
 };
 
 /// Makes this node active, and responds when it can acquire locks and run jobs.
 struct activate_node {
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
 };
 
 /// Makes this node passive, and responds when it has no work left. Running jobs have `drain` to complete.
@@ -422,16 +394,14 @@ struct passivate_node {
   bool until_restart = false;  ///< else until somebody activates it, also after restarts
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
 };
 
 /// Stops the engine gracefully: it announces the stop, closes the session and transfers leadership.
 struct stop_node {
   using response_type = done;
   static constexpr operation traits() {
-    return {access_mode::write, prerequisite::none, first_level, admitted::always,
+    return {access_mode::write, prerequisite::none, admitted::always,
             "only the owner of the node's process may end it"};
   }
 };
@@ -444,7 +414,7 @@ struct announce_stop {
 
   using response_type = done;
   static constexpr operation traits() {
-    return {access_mode::write, prerequisite::none, first_level, admitted::always,
+    return {access_mode::write, prerequisite::none, admitted::always,
             "only the owner of the node's process may end it"};
   }
 };
@@ -456,17 +426,14 @@ struct change_keys {
 
   using response_type = keys_changed;
   static constexpr operation traits() {
-    return {access_mode::write, prerequisite::none, first_level, admitted::normally,
-            "cluster keys must not pass through the API"};
+    return {access_mode::write, prerequisite::none, admitted::normally, "cluster keys must not pass through the API"};
   }
 };
 
 /// Returns the paths of this node's data directory and shared directory.
 struct get_directories {
   using response_type = directories;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::none, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::none, admitted::normally}; }
 };
 
 /// Returns only `node`, `state`, `ready` and `quorum`. Clients poll this, so its cost must not grow with the data.
@@ -479,9 +446,7 @@ struct get_brief_status {
 /// soon as that is not so. A gossip-only node has no replica, so its `done` is the last response.
 struct follow_quorum {
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::none, first_level, admitted::while_stopping};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::none, admitted::while_stopping}; }
 };
 
 using cluster_requests =

@@ -41,13 +41,19 @@ enum class admitted : std::uint8_t {
 
 struct operation {
   /// Only the last argument is optional. `tools/check routes` requires it unless the HTTP API offers the request.
-  constexpr operation(access_mode a, prerequisite p, feature_level l, admitted when, std::string_view why_no_route = {})
-      : access(a), needs(p), level(l), admission(when), no_route(why_no_route) {}
+  constexpr operation(access_mode a, prerequisite p, admitted when, std::string_view why_no_route = {})
+      : access(a), needs(p), admission(when), no_route(why_no_route) {}
+  /// Returns these traits for a request that uses a feature above `base_level`.
+  constexpr operation from_level(feature_level needed) const {
+    auto traits = *this;
+    traits.level = std::max(level, needed);
+    return traits;
+  }
 
   access_mode access;
   prerequisite needs;
   /// The request waits for this feature level before it submits a command or makes a linearizable read.
-  feature_level level;
+  feature_level level = base_level;
   admitted admission;
   std::string_view no_route;
 

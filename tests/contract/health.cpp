@@ -1,6 +1,7 @@
 // Tests node::health().
 #include "api/edge.hpp"
-#include "contract/older_cluster.hpp"
+#include "contract/hosts.hpp"
+#include "runtime/driver.hpp"
 
 using namespace coterie;
 using namespace coterie::test;
@@ -47,14 +48,24 @@ TEST_CASE("health reports a condition with its subjects, and each member's lag")
   CHECK(ec == errc::closed);
 }
 
-TEST_CASE("health works at a lower feature level, and without a quorum") {
-  older_cluster cluster(5);
-  CHECK(cluster.n.health().members().size() == 2);
-  cluster.founder.reset();
-  REQUIRE(eventually([&] { return condition_with(cluster.n.health(), "no_quorum").has_value(); }));
-  CHECK(cluster.n.health().conditions().at(0).severity() == health_severity::critical);
-  CHECK(eventually(
-      [&] { return std::ranges::count(cluster.n.health().members().at(1).conditions(), "member_unreachable"); }, 1));
+TEST_CASE("health works without a quorum") {
+  const temporary_directory home;
+  runtime::driver_options o;  // Unlike a node, a driver can end without handing over its vote.
+  o.engine.name = "founder";
+  o.engine.bootstrap_single = true;
+  o.engine.call_timeout = o.engine.session_ttl = 60s;
+  o.log = [](const log_line&) {};
+  o.bind = {"127.0.0.1", 0};
+  o.home = home.path() / "founder";
+  auto founder = runtime::driver::start(std::move(o)).value();
+  auto n = start_node("second", home, {founder->bound().str()});
+  REQUIRE(n.wait_ready(patience));
+  CHECK(n.health().members().size() == 2);
+  founder.reset();
+  REQUIRE(eventually([&] { return condition_with(n.health(), "no_quorum").has_value(); }));
+  CHECK(n.health().conditions().at(0).severity() == health_severity::critical);
+  CHECK(
+      eventually([&] { return std::ranges::count(n.health().members().at(0).conditions(), "member_unreachable"); }, 1));
 }
 
 // Links cannot be broken on loopback. The engine's tests cover their detection.

@@ -221,22 +221,6 @@ TEST_CASE("an append is refused when it is too much for one entry of the log, no
   CHECK(w.same_state());
 }
 
-TEST_CASE("while a member is of an older version no journal allows more") {
-  engine::options o;
-  o.level = 2;
-  journal_nodes w(3, o);
-  w.exchange(0, newest_level);
-  REQUIRE(w.run_until_active());
-  CHECK(refusal(w.ask(0, wire::limit_messages{"orders", 5'000})) == errc::unavailable);
-  CHECK(refusal(w.append(0, std::string(2'048, 'x'))) == errc::limit);
-  w.exchange(1, newest_level);
-  w.exchange(2, newest_level);
-  REQUIRE(w.run_until_active());
-  REQUIRE(w.run_until([&] { return is<wire::done>(w.ask(0, wire::limit_messages{"orders", 5'000})); }));
-  w.add(0, std::string(5'000, 'x'));
-  CHECK(w.same_state());
-}
-
 // ---- consumers -----------------------------------------------------------------------------------------------------
 
 TEST_CASE("consumers of a node have cursors of their own, which last, and wait for nobody but their own callers") {

@@ -325,14 +325,6 @@ TEST_CASE("an outage of all nodes stretches an end by itself, and not by the qui
   CHECK(left < 46s);
 }
 
-TEST_CASE("beside earlier versions a long value is refused at once") {
-  engine::options o;
-  o.level = 3;
-  step_nodes w(1, o);
-  w.put(0, "a", std::string(65'536, 'x'));
-  CHECK(refusal(w.ask(0, wire::set_kv{{"a", std::string(65'537, 'x')}}, 10ms)) == errc::limit);
-}
-
 TEST_CASE("long values are read from the disk, also after a restart") {
   step_nodes w(GENERATE(1, 3, 5), little_memory());
   for (std::size_t i = 10; i < 40; ++i) w.put(i, fmt::to_string(i), i % 5 == 0 ? "short" : w.long_value(i));

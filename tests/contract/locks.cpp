@@ -274,28 +274,3 @@ TEST_CASE("an entry under way when its owner gives the lock back never comes beh
   CHECK(machine::grant_of(w.fence(b)) > machine::grant_of(w.fence(a)));
   CHECK(refusal(w.ask(0, wire::append_journal{"j", "", {{"t", "m"}}, by_a})) == errc::lock_lost);
 }
-
-TEST_CASE("before all nodes know it nobody shares, and nothing is delayed, broken or guarded") {
-  engine::options o;
-  o.level = 2;
-  lock_nodes w(GENERATE(1, 3), o);
-  w.exchange(0, newest_level);
-  REQUIRE(w.run_until_active());
-  const bool alone = w.size() == 1;
-  const auto refused = [&](wire::request r) {
-    const auto got = w.ask(0, std::move(r));
-    return refusal(got) == errc::unavailable;
-  };
-  const machine::lock_guard guard{"l", w.fence(w.alone(0))};
-  if (alone) {  // it has the level as soon as it supports it
-    CHECK(w.holds(w.permit(0, 1)));
-    return;
-  }
-  CHECK(refused(wire::acquire_lock{"r", "", {}, false, true}));
-  CHECK(refused(wire::acquire_lock{"s", "", {}, false, true, 2}));
-  CHECK(refused(wire::acquire_lock{"d", "", {}, false, false, 0, 1'000ms}));
-  CHECK(refused(wire::break_lock{"l", guard.fence}));
-  CHECK(refused(wire::append_journal{"j", "", {{"t", "m"}}, guard}));
-  CHECK(refused(wire::invalidate_cache{"c", "k", false, 0, {}, guard}));
-  CHECK(is<wire::appended>(w.ask(0, wire::append_journal{"j", "", {{"t", "m"}}})));
-}

@@ -155,25 +155,14 @@ TEST_CASE("a node that was started again meanwhile is not waited for") {
   CHECK(w.told(id) == outcomes{{"a", kind::gone}});
 }
 
-TEST_CASE("nodes of earlier versions are not asked, and passive ones are") {
-  engine::options o;
-  o.level = 2;
-  question_nodes w(3, o);
-  w.exchange(0, 3);
-  REQUIRE(w.run_until_active());
-  w.taker(1);
+TEST_CASE("passive nodes are asked") {
+  question_nodes w(1);
   const auto taker = w.taker(0);
-  bool said = false;
-  w.lose = [&](std::size_t, std::size_t, const wire::peer_message& m) {
-    said |= holds_alternative<wire::user_question>(m);
-    return false;
-  };
   expect<wire::done>(w.ask(0, wire::passivate_node{}));
   const auto id = w.question(0);
   w.answer_all(0, taker);
-  CHECK(w.told(id) == outcomes{{"a", kind::answered}, {"b", kind::outdated}, {"c", kind::outdated}});
+  CHECK(w.told(id) == outcomes{{"a", kind::answered}});
   CHECK(w.answers(id).over);
-  CHECK_FALSE(said);
 }
 
 TEST_CASE("who has no stream is reached first") {

@@ -2,7 +2,7 @@
 #include <exception>
 #include <stdexcept>
 
-#include "contract/older_cluster.hpp"
+#include "contract/hosts.hpp"
 
 using namespace coterie;
 using namespace coterie::test;
@@ -171,21 +171,4 @@ TEST_CASE_METHOD(retrying_queue, "add_options apply to every form of add") {
   CHECK(eventually(
       [&, id = q.add(queue_item(), add_options().not_before(wall_time::min()))] { return q.entry(id).value().state; },
       entry_state::ready));
-}
-
-TEST_CASE("below feature level 6, entries have no attempts of their own, postponements or history") {
-  older_cluster cluster(5);
-  auto q = cluster.n.open_queue("q", queue_options{.attempts = 2});
-  q.set_controls({.result_ttl = 1h});
-  CHECK(code_of([&] { q.add(queue_item(), add_options().attempts(3)); }) == errc::not_found);
-  CHECK(code_of([&] { q.add(queue_item(), add_options().not_before(wall_time())); }) == errc::not_found);
-  const auto id = q.add(queue_item(), add_options().handler_timeout(1h));
-  scripted_worker w(q);
-  CHECK(w.end_with(work_result::postpone(0ms, "busy")) == 1);
-  w.steps.put([]() -> work_result { throw std::runtime_error("broken"); });
-  CHECK(w.attempts.take() == 2);
-  CHECK(q.wait(id, patience).error == "broken");
-  CHECK(q.history(id).value().deliveries().empty());
-  CHECK(q.history(id).value().postponements() == 0);
-  CHECK(q.failure_streak() == 2);
 }

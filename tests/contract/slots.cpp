@@ -250,23 +250,6 @@ TEST_CASE_METHOD(slot_nodes, "a time that passes during an outage is missed, alt
   CHECK(recorded().what == machine::outcome::skipped);
 }
 
-TEST_CASE("in a cluster with older nodes, a node without a free slot returns its runs until it has one") {
-  engine::options older;
-  older.level = level_with::runner_slots - 1;
-  job_world w(1, older);
-  REQUIRE(is<wire::done>(w.ask(0, wire::set_places{1})));
-  const auto backup = w.runner();
-  w.schedule("j", 100s);
-  w.run(100s);
-  const auto hung = w.first_run(backup);
-  expect<wire::job_ordered>(w.ask(0, wire::order_job{"j", machine::job_order::cancel}));
-  w.run(110s);
-  CHECK(w.recorded().what == machine::outcome::unavailable);
-  w.finish(hung);
-  REQUIRE(w.run_until([&] { return w.runs(backup).size() == 2; }, 30s));
-  CHECK(w.runs(backup).back().run.attempt > 1);
-}
-
 TEST_CASE_METHOD(slot_nodes, "a hung job run on its own executor occupies no slot") {
   REQUIRE(is<wire::done>(ask(0, wire::set_places{1})));
   abandoned_run(call(0, wire::add_runner{.runner = "backup", .apart = true}), "cancellation");

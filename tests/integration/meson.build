@@ -98,10 +98,8 @@ if scripts.length() > 0 and is_variable('coterie_command')
     env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 300, priority: 1)
   test('long_upgrade', files('upgrade.py'), args: 'older', suite: 'long',
     env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 1200)
-  foreach script : ['older_caches.py', 'older_departures.py']
-    test('integration_' + fs.stem(script), files(script), suite: 'integration',
-      env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 300)
-  endforeach
+  test('integration_older_departures', files('older_departures.py'), suite: 'integration',
+    env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 300)
   foreach script : ['churn.py', 'route_memory.py']
     test('long_' + fs.stem(script), files(script), suite: 'long', env: {'COTERIE': coterie_command.full_path()},
       depends: coterie_command, is_parallel: false, timeout: 1800)

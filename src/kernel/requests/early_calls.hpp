@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/level.hpp"
 #include "kernel/context.hpp"
 
 namespace coterie::engine {
@@ -28,6 +29,10 @@ class early_calls {
     keep({id, ctx_.now.steady + timeout, std::forward<Ready>(ready), std::forward<Go>(go)});
   }
   void retry();
+  /// Retries at once if the feature level has changed, so that no later call overtakes those that waited for it.
+  void on_level(feature_level now) {
+    if (std::exchange(level_, now) != now) retry();
+  }
   bool cancel(call_id);
   bool waits() const { return !waiting_.empty(); }
 
@@ -55,6 +60,7 @@ class early_calls {
   context& ctx_;
   const std::size_t max_;
   std::vector<pending> waiting_;
+  feature_level level_ = first_level;
 };
 
 }  // namespace coterie::engine

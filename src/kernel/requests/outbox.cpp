@@ -311,8 +311,7 @@ void outbox::settle(std::map<ticket, item>::iterator it, const machine::answer& 
     return refuse_unreadable(it, ok.error());
   if (a.code != errc::unavailable) return finish(it, a, true);
   const auto again = traits_of(it->second.body).again;
-  const bool goes_on = it->second.wanted || again == machine::resubmit::until_complete;
-  if (goes_on && (again == machine::resubmit::always || a.value != 0))
+  if (it->second.wanted && (again == machine::resubmit::always || a.value != 0))
     repeat(it, std::chrono::milliseconds(std::min<std::uint64_t>(a.value, 1'000)));
   else
     finish(it, a, true);
@@ -335,8 +334,7 @@ void outbox::repeat(std::map<ticket, item>::iterator it, duration later) {
   by_seq_[i.seq] = it->first;
   acked_ = by_seq_.begin()->first.prev();
   i.last_sent = later == duration::zero() ? instant::min() : ctx_.now.steady + later - resend_after - ctx_.way_to_log;
-  // A part is done by now, so its caller must never be told that nothing was done.
-  i.unanswered_sends = traits_of(i.body).again == machine::resubmit::until_complete ? 1 : 0;
+  i.unanswered_sends = 0;
   resend_at_ = std::min(resend_at_, ctx_.now.steady + later);
 }
 

@@ -12,7 +12,7 @@ std::vector<wire::overdue_notice> client_drains::on_poll(session_epoch epoch, co
                                                          const machine::machine& m, instant now) {
   auto before = timers_.extract(epoch);
   const auto& session = *m.session(epoch);
-  // A client before version 0.6.0 does not report the end of its drain, which may be arbitrarily long.
+  // Only the client knows when its drain ends, which may be arbitrarily long.
   const bool is_drained = !session.active && poll.handlers_stopped == true;
 
   std::vector<wire::overdue_notice> notices;

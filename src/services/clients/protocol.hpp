@@ -115,21 +115,17 @@ struct response_list<T> : client_responses {};
 
 // ---- requests of a session -----------------------------------------------------------------------------------------
 
-inline constexpr operation session_write{access_mode::write, prerequisite::client_session, first_level,
-                                         admitted::normally};
-inline constexpr operation session_release{access_mode::write, prerequisite::client_session, first_level,
-                                           admitted::under_overload};
-inline constexpr operation session_read{access_mode::privileged_read, prerequisite::client_session, first_level,
+inline constexpr operation session_write{access_mode::write, prerequisite::client_session, admitted::normally};
+inline constexpr operation session_release{access_mode::write, prerequisite::client_session, admitted::under_overload};
+inline constexpr operation session_read{access_mode::privileged_read, prerequisite::client_session,
                                         admitted::under_overload};
 
-/// Fails with `not_found` while a member does not support sessions. A job concurrency of 0 means the node's setting.
+/// Fails with `not_found` on a gossip-only node. A job concurrency of 0 means the node's setting.
 struct client_open {
   machine::open_client open;
 
   using response_type = client_opened;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::none, level_with::client_sessions, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::none, admitted::normally}; }
 };
 
 struct client_renew {
@@ -143,7 +139,7 @@ struct client_poll {
   std::vector<delivery_id> known{};
   milliseconds wait{0};
   std::uint32_t max_bytes = 0;  ///< If it is not 0, more work than this fails with limit_kind::response_too_large.
-  /// Whether the client has ended its drain and asked its handlers to stop. Clients before 0.6.0 do not say.
+  /// Whether the client has ended its drain and asked its handlers to stop.
   std::optional<bool> handlers_stopped{};
 
   using response_type = client_state;
@@ -162,9 +158,7 @@ struct client_close {
 /// result.
 struct client_exited {
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::client_session, first_level, admitted::always};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::client_session, admitted::always}; }
 };
 
 struct client_update {
@@ -214,10 +208,7 @@ struct client_runner {
   machine::runner_slots slots{};
 
   using response_type = done;
-  operation traits() const {
-    return {access_mode::write, prerequisite::client_session,
-            machine::level_if(slots != machine::runner_slots(), level_with::runner_slots), admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::client_session, admitted::normally}; }
 };
 
 /// A run without a start time is timed from its claim.
@@ -255,9 +246,7 @@ struct get_instance_cursor {
   bool rewind = false;
 
   using response_type = cursor_position;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::formed_cluster, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::formed_cluster, admitted::normally}; }
 };
 
 /// Reads an instance's last known state from the node's own replica, without a session or a quorum. Fails with
@@ -266,9 +255,7 @@ struct get_instance_state {
   machine::instance_id instance;
 
   using response_type = instance_state;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::formed_cluster, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::formed_cluster, admitted::normally}; }
 };
 
 /// Lists the sessions of an application, or of all if it is empty, in the order of their ids.
@@ -278,9 +265,7 @@ struct list_clients {
   std::uint32_t max = 1'000;
 
   using response_type = client_list;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::log, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::log, admitted::normally}; }
   std::size_t response_limit() const { return page_size_of(max, described_item); }
 };
 
@@ -289,27 +274,21 @@ struct watch_clients {
   std::string application{};
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::log, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::log, admitted::normally}; }
 };
 
 struct set_instance_state {
   machine::passivate_instance change;
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, level_with::client_sessions, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
 };
 
 struct revoke_session {
   session_epoch session;
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, level_with::client_sessions, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
 };
 
 struct prune_instances {
@@ -317,8 +296,7 @@ struct prune_instances {
 
   using response_type = instances_pruned;
   static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, level_with::pruned_instances, admitted::normally,
-            "it is an operator's remedy for a full table"};
+    return {access_mode::write, prerequisite::log, admitted::normally, "it is an operator's remedy for a full table"};
   }
 };
 

@@ -46,8 +46,6 @@ void client_service::on_call(const admitted_call& c, wire::request& r) {
                [&](wire::client_poll& x) { polls.begin(c.id, c.client, std::move(x)); },
                [&](wire::client_close& x) {
                  std::ranges::sort(x.close.started);
-                 if (!k.replica || k.replica->machine().globals().level < level_with::lapsed_closes)
-                   x.close.lapsed = false;
                  submit(std::move(x.close));
                },
                [&](wire::client_exited&) {
@@ -66,7 +64,7 @@ void client_service::on_call(const admitted_call& c, wire::request& r) {
                },
                [&](wire::client_work& x) { submit(std::move(x.work)); },
                [&](wire::client_results& x) {
-                 for (auto& end : x.results.ends) machine::fit_to_limits(end, k.opt.limits, k.level());
+                 for (auto& end : x.results.ends) machine::fit_to_limits(end, k.opt.limits);
                  submit(std::move(x.results));
                },
                [&](wire::client_runner& x) {
@@ -75,7 +73,6 @@ void client_service::on_call(const admitted_call& c, wire::request& r) {
                },
                [&](wire::client_finish& x) {
                  machine::fit_to_limits(x.run, k.opt.limits);
-                 x.run.draining = x.run.draining && k.level() >= level_with::drained_runs;
                  if (x.run.started == wall_time())
                    time_from_claim(x.run, c.client.session, k.replica->machine(), k.ctx.now.wall);
                  submit(std::move(x.run));
@@ -105,9 +102,7 @@ void client_service::on_call(const admitted_call& c, wire::request& r) {
 void client_service::open(const admitted_call& c, machine::open_client command) {
   command.node = k.ctx.self;
   if (command.job_concurrency == 0) command.job_concurrency = jobs->calls.concurrency();
-  const auto ready = [this, asked = k.ctx.now.steady](bool& for_good) {
-    return k.level_for_clients(level_with::client_sessions, asked, for_good);
-  };
+  const auto ready = [this](bool& for_good) { return k.level_for_clients(for_good); };
   const auto respond = [this](const committed_write& w) {
     return opened_response(session_epoch(w.answer.value), w.state, k.opt);
   };

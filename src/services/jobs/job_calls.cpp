@@ -51,15 +51,13 @@ void job_calls::set_places(call_id id, const wire::set_places& p) {
   ctx_.reply(id, wire::done{});
 }
 
-/// The log has the usual number of each new session. One command at a time, and none before everybody knows it.
+/// The log has the usual number of each new session. One command at a time.
 void job_calls::tell_places() {
   if (!places_are_news_) return;
   const auto* here = replica_ && session_.epoch() ? replica_->machine().session(session_.epoch()) : nullptr;
-  if (here == nullptr || telling_places_ || !has_level(level_with::job_places)) return;
+  if (here == nullptr || telling_places_) return;
   machine::set_places now{places_, {}, static_cast<std::uint32_t>(abandoned_.size())};
   for (const auto& [fence, r] : running_) now.hung += r.is_removed && !r.by.apart;
-  // Older nodes accept no fewer than one slot. If that one is occupied too, start_pending() returns the runs.
-  if (!has_level(level_with::runner_slots)) now.places -= std::min(places_ - 1, std::exchange(now.hung, 0));
   for (const auto& [name, r] : runners_)
     if (r.apart) now.apart.push_back(name);
   places_are_news_ = false;
@@ -105,7 +103,7 @@ void job_calls::abandon(std::uint64_t fence, const run& r) {
 
 // The leader counts all runs except the abandoned ones.
 bool job_calls::lacks_slot(const runner& r) const {
-  if (r.apart || abandoned_.empty() || !has_level(level_with::job_places)) return false;
+  if (r.apart || abandoned_.empty()) return false;
   const auto active = std::ranges::count_if(running_, [](const auto& x) { return !x.second.by.apart; });
   return abandoned_.size() + static_cast<std::size_t>(active) >= places_;
 }
@@ -117,19 +115,13 @@ void job_calls::give_up(std::uint64_t fence, const run& r, std::string why, bool
     tell_places();  // Otherwise, the leader would fill the slot as soon as it sees the outcome.
   }
   const auto took = std::max(ctx_.now.wall - r.began, std::chrono::milliseconds(0));
-  tell(machine::finish_run{
-      r.job, fence, machine::outcome::aborted, std::move(why), r.began, took, {}, ended && knows_cuts()});
+  tell(machine::finish_run{r.job, fence, machine::outcome::aborted, std::move(why), r.began, took, {}, ended});
 }
 
-// Another node gets it. Before every member knows of that, it is over.
+// Another node gets it.
 void job_calls::hand_back(const machine::job_run_record& r, std::string why) {
-  const auto what = hands_back() ? machine::outcome::unavailable : machine::outcome::aborted;
-  tell(machine::finish_run{r.job, r.fence, what, std::move(why), ctx_.now.wall, {}});
+  tell(machine::finish_run{r.job, r.fence, machine::outcome::unavailable, std::move(why), ctx_.now.wall, {}});
 }
-
-bool job_calls::has_level(feature_level l) const { return replica_ && replica_->machine().globals().level >= l; }
-bool job_calls::hands_back() const { return has_level(level_with::owed_runs); }
-bool job_calls::knows_cuts() const { return has_level(level_with::cut_off_runs); }
 
 void job_calls::on_claimed(const machine::run_claimed& c) {
   if (!session_.epoch() || c.run.session != session_.epoch()) return;
@@ -165,7 +157,6 @@ void job_calls::start_pending() {
       continue;
     }
     if (lacks_slot(r->second)) {
-      places_are_news_ = true;  // The feature level may have risen.
       tell_places();
       hand_back(c.run, "this node has no free slot, because runs that were asked to stop are still executing");
       continue;
@@ -217,7 +208,6 @@ void job_calls::on_lapsed(session_epoch old) {
 
 // Nothing more begins in a session that was given up, and nothing began in one that was never used.
 void job_calls::complete(machine::close_session& c) const {
-  if (!hands_back()) return;
   const auto it = left_.find(c.epoch);
   c.begun = it == left_.end() ? std::vector<std::uint64_t>() : it->second;
 }
@@ -225,7 +215,7 @@ void job_calls::complete(machine::close_session& c) const {
 void job_calls::finish(call_id id, const wire::finish_job& f) {
   auto end = f.run;
   machine::fit_to_limits(end, ctx_.opt->limits);
-  end.draining = closed_ && has_level(level_with::drained_runs);
+  end.draining = closed_.has_value();
   if (local_.finish(id, end)) return;
   if (abandoned_.erase(end.fence) != 0) places_are_news_ = true;
   const auto it = running_.find(f.run.fence);
@@ -234,12 +224,8 @@ void job_calls::finish(call_id id, const wire::finish_job& f) {
         id, errc::lock_lost,
         fmt::format("run {} of {} no longer belongs to this node: its lease expired, or the node abandoned it",
                     f.run.fence, f.run.id));
-  if (!hands_back()) end.output.clear();  // older versions keep none
-  if (end.what == machine::outcome::unavailable) {
-    seen_[end.fence] = false;
-    if (!hands_back()) end.what = machine::outcome::aborted;
-  }
-  end.cut_off = (end.cut_off || it->second.told_to_stop) && knows_cuts();
+  if (end.what == machine::outcome::unavailable) seen_[end.fence] = false;
+  end.cut_off = end.cut_off || it->second.told_to_stop;
   if (it->second.is_removed) places_are_news_ = true;
   const bool bounded = it->second.by.bounded;
   running_.erase(it);
@@ -314,7 +300,6 @@ bool job_calls::has_bounded_run() const {
 }
 
 bool job_calls::is_repeated(const run& r) const {
-  if (!knows_cuts()) return false;
   const auto& jobs = jobs_in(replica_->machine()).all();
   const auto job = jobs.find(r.job);
   return job != jobs.end() && job->second.config.rerun_if_lost;

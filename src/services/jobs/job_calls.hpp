@@ -89,9 +89,6 @@ class job_calls final : public proposer {
   void tell(machine::command_body body);
   void announce(const std::string& name);
   bool is_repeated(const run&) const;
-  bool has_level(feature_level) const;
-  bool hands_back() const;
-  bool knows_cuts() const;  ///< everybody does: finish_run::cut_off
   void hand_back(const machine::job_run_record&, std::string why);
 
   context& ctx_;

@@ -111,7 +111,7 @@ void job_lists::successes(call_id id, const std::optional<replica>& r) {
     out.jobs.push_back({j.id, last.value_or(wall_time()), age});
   };
   for (const auto& own : local_.list({})) add(own.job);
-  if (r && r->machine().globals().level >= level_with::job_outcomes) {
+  if (r) {
     const auto& all = jobs_in(r->machine()).all();
     for (auto it = all.begin(); it != all.end() && out.jobs.size() < most_successes; ++it)
       if (!local_.has(it->first)) add(it->second);

@@ -99,7 +99,7 @@ void job_table::correct(const correct_jobs& c) {
 
 void job_table::set_back(wall_time now) {
   std::set<std::string_view> waiting;
-  for (const auto& [owner, from, id] : with_owed_)
+  for (const auto& [from, id] : with_owed_)
     if (from > now) waiting.insert(id);
   for (const auto& [session, id, fence] : running_) waiting.insert(id);  // others may wait behind these
   for (const auto id : waiting)

@@ -1,4 +1,4 @@
-// Jobs and who owns them, applied. Computes no times and reads no clock: the entries carry them.
+// Jobs and their configurations, applied. Computes no times and reads no clock: the entries carry them.
 #include "services/jobs/jobs.hpp"
 
 #include <algorithm>
@@ -19,20 +19,7 @@ std::vector<const job_record*> job_table::soonest(std::size_t max) const {
     if (r.size() < max && taken.insert(id).second) r.push_back(find(id));
   };
   for (auto run = running_.begin(); run != running_.end() && r.size() < max; ++run) take(std::get<1>(*run));
-  // Each owner's jobs are in order: the first of all is the first of one of them.
-  using position = std::pair<std::pair<wall_time, std::string_view>, time_set::const_iterator>;
-  std::set<position, decltype([](const position& a, const position& b) { return a.first < b.first; })> heads;
-  const auto add = [&](time_set::const_iterator it) { heads.insert({{std::get<1>(*it), std::get<2>(*it)}, it}); };
-  for (auto it = by_next_.begin(); it != by_next_.end();) {
-    add(it);
-    it = by_next_.lower_bound({session_epoch(std::get<0>(*it).value + 1), wall_time::min(), {}});
-  }
-  while (r.size() < max && !heads.empty()) {
-    const auto first = heads.extract(heads.begin()).value().second;
-    take(std::get<2>(*first));
-    const auto next = std::next(first);
-    if (next != by_next_.end() && std::get<0>(*next) == std::get<0>(*first)) add(next);
-  }
+  for (auto next = by_next_.begin(); next != by_next_.end() && r.size() < max; ++next) take(next->second);
   for (auto j = jobs_.begin(); j != jobs_.end() && r.size() < max; ++j) take(j->first);
   return r;
 }
@@ -42,13 +29,10 @@ std::vector<const job_record*> job_table::soonest(std::size_t max) const {
 void job_table::link(map::const_iterator it) {
   const std::string_view id = it->first;
   const auto& job = it->second;
-  if (job.next && !job.paused) by_next_.emplace(job.owner, *job.next + delay_of(job), id);
-  if (job.owner)
-    by_owner_.emplace(job.owner, job.config.runner, id);
-  else if (owners_)
-    unowned_[job.config.runner].insert(id);
+  if (job.next && !job.paused) by_next_.emplace(*job.next + delay_of(job), id);
+  if (job.owner) by_owner_.emplace(job.owner, job.config.runner, id);
   if (const auto from = owners_ ? std::nullopt : ready_from(job)) lines_.add(line_of(job), *from, id);
-  if (const auto from = owed_from(job)) with_owed_.emplace(job.owner, *from, id);
+  if (const auto from = owed_from(job)) with_owed_.emplace(*from, id);
   if (is_troubled(job)) troubled_.insert(id);
   if (!job.config.after.empty()) followers_.emplace(job.config.after, id);
   if (!job.config.after.empty() && !jobs_.contains(job.config.after)) orphans_.insert(id);
@@ -60,35 +44,16 @@ void job_table::link(map::const_iterator it) {
 void job_table::unlink(map::const_iterator it) {
   const std::string_view id = it->first;
   const auto& job = it->second;
-  if (job.next && !job.paused) by_next_.erase({job.owner, *job.next + delay_of(job), id});
-  if (job.owner) {
-    by_owner_.erase({job.owner, job.config.runner, id});
-  } else if (owners_) {
-    const auto of_runner = unowned_.find(job.config.runner);
-    of_runner->second.erase(id);
-    if (of_runner->second.empty()) unowned_.erase(of_runner);
-  }
+  if (job.next && !job.paused) by_next_.erase({*job.next + delay_of(job), id});
+  if (job.owner) by_owner_.erase({job.owner, job.config.runner, id});
   if (const auto from = owners_ ? std::nullopt : ready_from(job)) lines_.remove(line_of(job), *from, id);
-  if (const auto from = owed_from(job)) with_owed_.erase({job.owner, *from, id});
+  if (const auto from = owed_from(job)) with_owed_.erase({*from, id});
   if (is_troubled(job)) troubled_.erase(id);
   if (!job.config.after.empty()) followers_.erase({job.config.after, id});
   orphans_.erase(id);
   for (const auto follower : followers_of(id)) orphans_.insert(follower);
   if (is_done(job)) done_.erase({kept_until(job), id});
   if (job.rules != 0) zoned_.erase({calendar::zone_of(job.config.when), job.rules, id});
-}
-
-// It has lost a job, perhaps its last one of that runner.
-void job_table::on_lost_job(session_epoch owner, const std::string& runner) {
-  if (disowned_.empty()) return;
-  const auto it = by_owner_.lower_bound({owner, runner, {}});
-  if (it == by_owner_.end() || std::get<0>(*it) != owner || std::get<1>(*it) != runner)
-    disowned_.erase({owner, runner});
-}
-
-// Ids are text, so none is behind this one.
-job_table::owner_set::const_iterator job_table::group_after(owner_set::const_iterator it) const {
-  return by_owner_.upper_bound({std::get<0>(*it), std::get<1>(*it), "\xff"});
 }
 
 void job_table::add_run(const job_run_record& run) {
@@ -126,18 +91,6 @@ std::optional<wall_time> job_table::ready_from(const job_record& job) const {
       owed = std::min(*owed, run.scheduled + delay_of(job));
   if (!job.next || job.paused) return owed;
   return std::min(*job.next + delay_of(job), owed.value_or(wall_time::max()));
-}
-
-// In memory alone: a stored owner is that of nobody from then on.
-void job_table::abolish_owners() {
-  if (!owners_) return;
-  for (auto it = jobs_.begin(); it != jobs_.end(); ++it) unlink(it);
-  owners_ = false;
-  disowned_.clear();
-  for (auto it = jobs_.begin(); it != jobs_.end(); ++it) {
-    it->second.owner = {};
-    link(it);
-  }
 }
 
 // ---- configurations ------------------------------------------------------------------------------------------------
@@ -192,11 +145,6 @@ void job_table::add(turn& t, job_record job) {
   t.happened.emplace_back(job_changed{std::move(id)});
 }
 
-// Nobody has it, or a session that may not have it any more.
-bool job_table::is_free(const job_record& job, const turn& t, const registry& who) {
-  return !job.owner || (t.level >= level_with::gradual_freeing && !who.may_own(job.owner, job.config.runner));
-}
-
 // Whether c.due leaves nothing of the old version at or before the stamp (docs/services/jobs.md, "Replacing").
 bool job_table::settles(const job_record& job, const schedule_job& c, const turn& t, const registry& who) const {
   auto next = job.next;
@@ -229,7 +177,6 @@ void job_table::replace(turn& t, map::iterator it, const schedule_job& c, const 
     }
     start(t, it, f, who);
   }
-  const auto runner = it->second.config.runner;
   change(it, [&](job_record& job) {
     // Only the times of an interval depend on when the job was scheduled. The old time can be the later one only after
     // the clock was set back.
@@ -248,7 +195,6 @@ void job_table::replace(turn& t, map::iterator it, const schedule_job& c, const 
              (run.what == outcome::failed && run.retry > job.config.retries);
     });
   });
-  on_lost_job(it->second.owner, runner);
   if (it->second.owner && !who.may_own(it->second.owner, it->second.config.runner)) set_owner(t, it, {});
   t.happened.emplace_back(job_changed{c.id});
 }
@@ -266,7 +212,6 @@ void job_table::remove(turn& t, map::iterator it) {
   const auto id = it->first;
   const auto& job = it->second;
   unlink(it);
-  on_lost_job(job.owner, job.config.runner);
   for (const auto& run : job.running) remove_run(run);
   const auto end = job.history_first + job.history_count;
   erase_runs(t, history_key, id, job.history_first, end);
@@ -296,51 +241,6 @@ answer job_table::forget(turn& t) {
   return done(n);
 }
 
-// ---- owners --------------------------------------------------------------------------------------------------------
-
-void job_table::set_owner(turn& t, map::iterator it, session_epoch owner) {
-  const auto old = it->second.owner;
-  change(it, [&](job_record& job) { job.owner = owner; });
-  on_lost_job(old, it->second.config.runner);
-  t.happened.emplace_back(job_assigned{it->first, owner});
-}
-
-answer job_table::assign(turn& t, const assign_job& c, const registry& who) {
-  const auto it = jobs_.find(c.id);
-  if (it == jobs_.end()) return none(c.id);
-  const auto& job = it->second;
-  if (c.owner == job.owner) return done();
-  if (!owners_)
-    return refuse(errc::not_owner,
-                  "a job cannot be assigned to a node in advance: a node is chosen separately for each run");
-  if (c.version != job.version || (c.owner && (!is_free(job, t, who) || !who.may_own(c.owner, job.config.runner))))
-    return refuse(errc::not_owner, fmt::format("the job '{}' was not reassigned: the job has changed or is still "
-                                               "assigned elsewhere, or the chosen node cannot run it",
-                                               c.id));
-  set_owner(t, it, c.owner);
-  return done();
-}
-
-void job_table::disown(turn& t, session_epoch epoch, std::optional<std::string_view> runner) {
-  std::vector<std::string_view> ids;
-  for (auto it = by_owner_.lower_bound({epoch, runner.value_or(std::string_view()), {}}); it != by_owner_.end();) {
-    const auto& [owner, of, id] = *it;
-    if (owner != epoch || (runner && of != *runner)) break;
-    if (t.level >= level_with::gradual_freeing) {
-      disowned_.emplace(owner, of);
-      it = group_after(it);
-    } else {
-      ids.push_back(id);
-      ++it;
-    }
-  }
-  for (const auto id : ids) set_owner(t, jobs_.find(id), {});
-}
-
-void job_table::own(session_epoch epoch, const registry& who) {
-  std::erase_if(disowned_, [&](const auto& x) { return x.first == epoch && who.may_own(epoch, x.second); });
-}
-
 // ---- storage -------------------------------------------------------------------------------------------------------
 
 void job_table::restore(const job_record& r) {
@@ -349,11 +249,6 @@ void job_table::restore(const job_record& r) {
   if (!owners_) it->second.owner = {};
   link(it);
   for (const auto& run : r.running) add_run(run);
-}
-
-void job_table::restored(const registry& who) {
-  for (auto it = by_owner_.begin(); it != by_owner_.end(); it = group_after(it))
-    if (const auto& [owner, runner, id] = *it; !who.may_own(owner, runner)) disowned_.emplace(owner, runner);
 }
 
 void job_table::collect(std::vector<write>& out) {

@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 #include "machine/machine.hpp"
@@ -31,16 +32,13 @@ class job_table final : public service_state {
   using map = std::map<std::string, job_record, std::less<>>;
   const map& all() const { return jobs_; }
   /// Returns the number of jobs that cannot be forgotten to make room for new ones.
-  std::size_t quota_used(feature_level level) const {
-    return jobs_.size() - (level >= level_with::forgotten_jobs ? done_.size() : 0);
-  }
+  std::size_t quota_used() const { return jobs_.size() - done_.size(); }
   const job_record* find(std::string_view id) const;
   /// Those that run, then those that are due next, then others.
   std::vector<const job_record*> soonest(std::size_t max) const;
 
   answer schedule(turn&, const schedule_job&, const registry&);
   answer unschedule(turn&, const unschedule_job&);
-  answer assign(turn&, const assign_job&, const registry&);
   answer fire(turn&, const fire_job&, const registry&);
   answer finish(turn&, const finish_run&);
   answer order(turn&, const order_job&, const registry&);
@@ -54,11 +52,6 @@ class job_table final : public service_state {
   /// Its claims end as `what` (lost or aborted) and its jobs have no owner. Those that are not in `begun` are handed
   /// back; null = it is not known which began.
   void end_session(turn&, session_epoch, outcome what, const std::vector<std::uint64_t>* begun);
-  /// The session may not have its jobs any more, all or those of one runner. From level 2 on the leader takes them
-  /// away, in parts: there may be very many.
-  void disown(turn&, session_epoch, std::optional<std::string_view> runner = std::nullopt);
-  /// The session may have them again, if they are its own yet.
-  void own(session_epoch, const registry&);
 
   // ---- job_times.cpp: after the time was set back ----
   /// What to correct among so many jobs from this id on; those of other zones than UTC come as `zoned`.
@@ -73,27 +66,15 @@ class job_table final : public service_state {
   retime_jobs outdated(wall_time now, const calendar::zone_set*, std::size_t max) const;
   std::vector<std::string_view> time_zones() const override;
 
-  // ---- what duties go through, in order; the owner zero stands for nobody ----
+  // ---- what duties go through ----
   using id_set = std::set<std::string_view>;
-  using owner_set = std::set<std::tuple<session_epoch, std::string_view, std::string_view>>;
-  using time_set = std::set<std::tuple<session_epoch, wall_time, std::string_view>>;
-  const time_set& by_next() const { return by_next_; }                                    ///< each owner's next times
-  const std::map<std::string, id_set, std::less<>>& unowned() const { return unowned_; }  ///< by runner
-  const owner_set& by_owner() const { return by_owner_; }  ///< those that have one: owner, runner, job
-  /// Owners, and of which runner, that may have jobs which they may not own any more.
-  const std::set<std::pair<session_epoch, std::string>>& disowned() const { return disowned_; }
   /// Runs that a session was given and has not ended.
   run_count runs_of(session_epoch) const;
   std::vector<const job_run_record*> running_in(session_epoch) const;
-  /// Jobs with owed runs that may begin, by owner, and from when on.
-  const time_set& with_owed() const { return with_owed_; }
   /// Whether this one of its owed runs may begin, as far as the others are concerned.
   bool may_begin(const job_record&, const job_run_record&) const;
   /// Its runs follow one another, and none is skipped for that.
   static bool waits_for_end(const job_record&);
-
-  // ---- from level 4 on: nobody owns a job ----
-  void abolish_owners();
   /// Jobs with something to begin. Those that need no node for it, as their run before goes on, stand in line "".
   const job_lines& lines() const { return lines_; }
   static std::string line_of(const job_record&);
@@ -107,7 +88,6 @@ class job_table final : public service_state {
   const id_set& orphans() const { return orphans_; }
 
   void restore(const job_record&);
-  void restored(const registry&);  ///< all records of the state are there
 
   answer execute(turn&, command_body&) override;
   void load(const machine&, const record&) override;
@@ -154,16 +134,12 @@ class job_table final : public service_state {
   static bool is_claimed(const job_record&, wall_time);
   static void note_claim(job_record&, wall_time scheduled);
   void set_time(turn&, const retimed_job&);
-  void on_lost_job(session_epoch owner, const std::string& runner);
-  owner_set::const_iterator group_after(owner_set::const_iterator) const;  ///< where the next owner or runner begins
   void add(turn&, job_record);
   void remove(turn&, map::iterator);
   static bool is_done(const job_record&);
   static wall_time kept_until(const job_record&);
-  static bool is_free(const job_record&, const turn&, const registry&);
   void add_run(const job_run_record&);
   void remove_run(const job_run_record&);
-  void set_owner(turn&, map::iterator, session_epoch);
   bool settles(const job_record&, const schedule_job&, const turn&, const registry&) const;
   void replace(turn&, map::iterator, const schedule_job&, const registry&);
   // ---- job_runs.cpp ----
@@ -194,14 +170,21 @@ class job_table final : public service_state {
   bool make_room_for_report(turn&, const std::string& prefix);
   /// Within change() of that job: else it might be the one that makes room.
   void on_failure(turn&, const job_record&, const job_run_record&);
+  // ---- job_owners.cpp: the rules below level 4 ----
+  answer assign(turn&, const assign_job&, const registry&);
+  /// Returns true if the job has no owner, or one that may no longer run it.
+  static bool is_free(const job_record&, const turn&, const registry&);
+  void set_owner(turn&, map::iterator, session_epoch);
+  /// Takes all jobs from the session, or those of one runner.
+  void disown(turn&, session_epoch, std::optional<std::string_view> runner = std::nullopt);
+  void abolish_owners();
 
   map jobs_;
   // Derived; the views are of jobs_.
+  using time_set = std::set<std::pair<wall_time, std::string_view>>;
   time_set by_next_;
-  owner_set by_owner_;
-  std::set<std::pair<session_epoch, std::string>> disowned_;
-  std::map<std::string, id_set, std::less<>> unowned_;
-  time_set with_owed_;
+  time_set with_owed_;  // jobs with owed runs that may begin, and from when on
+  std::set<std::tuple<session_epoch, std::string_view, std::string_view>> by_owner_;  // owner, runner, job
   id_set troubled_, orphans_;
   std::set<std::pair<std::string_view, std::string_view>> followers_;              // a job, and one that runs after it
   std::set<std::pair<wall_time, std::string_view>> done_;                          // never run again: kept until then

@@ -8,6 +8,7 @@ sources += files(
   'job_intake.cpp',
   'job_lists.cpp',
   'job_outcomes.cpp',
+  'job_owners.cpp',
   'job_runs.cpp',
   'job_times.cpp',
   'jobs.cpp',

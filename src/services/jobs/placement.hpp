@@ -1,5 +1,5 @@
-// Which node begins which run, from feature level 4 on (docs/services/jobs.md, "Where a run goes"): nobody owns a job
-// between its times. For leaders only: apply looks no further than at whether the node may run it.
+// Which node begins which run (docs/services/jobs.md, "Where a run goes"): nobody owns a job between its times. For
+// leaders only: apply looks no further than at whether the node may run it.
 #pragma once
 
 #include <map>

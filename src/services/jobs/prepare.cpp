@@ -42,8 +42,6 @@ void fit_to_limits(finish_run& end, const limits& max) {
 void job_table::prepare(const machine& m, command& c, const outlook& look) const {
   const auto& max = m.max();
   const auto& globals = m.globals();
-  // Nodes before version 1.2 forward the whole message.
-  if (auto* end = get_if<finish_run>(&c.body)) end->message = cut_text(end->message, max.message_bytes);
   if (auto* order = get_if<order_job>(&c.body)) {
     order->paused.clear();
     const auto* paused = order->what == job_order::resume ? find(order->id) : nullptr;
@@ -74,31 +72,14 @@ void job_table::prepare(const machine& m, command& c, const outlook& look) const
     by_our_rules = *old;
     by_our_rules->next = job->retimed->next;
     by_our_rules->rules = job->retimed->rules;
-  } else if (globals.level >= level_with::job_places || (globals.level >= level_with::job_zones && old->rules != 0)) {
+  } else {
     // As it is: for an entry under way that gives it other rules, or another next time.
     job->retimed = retimed_job{old->id, old->version, old->next, old->next, old->offset, old->rules};
   }
   if (by_our_rules) old = &*by_our_rules;
-  if (globals.level >= level_with::job_places) {
-    const auto& runner = old->config.runner;
-    job->due = fires_due(*old, session_epoch(1), look, due_limit(max), max);
-    leave_to_others(*job, *old, m.who().returns(runner) ? wall_time::min() : look.given_up_for(runner), max);
-    if (auto f = fire_delayed(*old, job->due.empty() ? old->next : job->due.back().next, look))
-      job->due.push_back(std::move(*f));
-    return skip_surplus(*job, *old, max);
-  }
-  const auto owner = m.who().may_own(old->owner, old->config.runner)
-                         ? old->owner
-                         : first_for(old->id, m.who().owners(old->config.runner));
-  job->due = fires_due(*old, owner ? owner : session_epoch(1), look, due_limit(max), max);
-  const bool waits = globals.level >= level_with::owed_runs;
-  if (!owner || (waits && !look.hears(owner)))
-    leave_to_others(*job, *old,
-                    owner   ? wall_time::min()
-                    : waits ? look.given_up_for(old->config.runner)
-                            : wall_time::max(),
-                    max);
-  if (!waits) return;
+  const auto& runner = old->config.runner;
+  job->due = fires_due(*old, session_epoch(1), look, due_limit(max), max);
+  leave_to_others(*job, *old, m.who().returns(runner) ? wall_time::min() : look.given_up_for(runner), max);
   if (auto f = fire_delayed(*old, job->due.empty() ? old->next : job->due.back().next, look))
     job->due.push_back(std::move(*f));
   skip_surplus(*job, *old, max);

@@ -120,9 +120,7 @@ std::size_t size_of_params(const machine::job_params&);
 /// Returns when each recurring job last succeeded, from this node's local state.
 struct get_successes {
   using response_type = job_successes;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::none, first_level, admitted::while_stopping};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::none, admitted::while_stopping}; }
 };
 
 /// Schedules a job. If its id is empty, the node generates one.
@@ -131,9 +129,7 @@ struct add_job {
   bool local = false;  ///< a job of this node alone: it ends with the process, or with its runner
 
   using response_type = job_added;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
   std::size_t payload_size() const { return size_of_params(job.config.params); }
 };
 
@@ -142,9 +138,7 @@ struct remove_job {
   std::string id;
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
 };
 
 /// Pauses, resumes, runs or cancels a job.
@@ -153,9 +147,7 @@ struct order_job {
   machine::job_order what{};
 
   using response_type = job_ordered;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, level_with::job_orders, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
 };
 
 /// Returns the output of the run with this number. The read is linearizable unless `stale` is set.
@@ -165,9 +157,7 @@ struct job_output {
   std::optional<staleness> stale{};
 
   using response_type = job_output_text;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::log, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::log, admitted::normally}; }
 };
 
 /// Lists jobs; an empty `id` or `runner` matches all. The read is linearizable unless `stale` is set.
@@ -177,9 +167,7 @@ struct list_jobs {
   page part{};
 
   using response_type = job_list;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::log, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::log, admitted::normally}; }
   /// Each job of a list comes with its parameters. A single job counts as small, so that it never waits for memory.
   std::size_t response_limit() const {
     return id.empty() ? page_size_of(part.max, described_item + machine::limits().params_bytes) : described_item;
@@ -193,9 +181,7 @@ struct job_history {
   std::optional<staleness> stale{};
 
   using response_type = run_list;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::log, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::log, admitted::normally}; }
   std::size_t response_limit() const { return page_size_of(max, described_item); }
 };
 
@@ -207,9 +193,7 @@ struct add_runner {
   bool bounded = false;     ///< It kills a run that ignores a stop request, so the node waits for a cancelled run.
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::none, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::none, admitted::normally}; }
 };
 
 /// Sets how many jobs this node runs concurrently, from 1 to 1,000.
@@ -218,8 +202,7 @@ struct set_places {
 
   using response_type = done;
   static constexpr operation traits() {
-    return {access_mode::write, prerequisite::none, first_level, admitted::normally,
-            "it is the node's setting job-concurrency"};
+    return {access_mode::write, prerequisite::none, admitted::normally, "it is the node's setting job-concurrency"};
   }
 };
 
@@ -228,7 +211,7 @@ struct finish_job {
   machine::finish_run run;
 
   using response_type = done;
-  static constexpr operation traits() { return {access_mode::write, prerequisite::log, first_level, admitted::always}; }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::always}; }
 };
 
 /// Computes the first `max` times of a schedule that are later than `from`.
@@ -238,9 +221,7 @@ struct get_schedule_times {
   std::uint32_t max = 1;
 
   using response_type = schedule_times;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::none, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::none, admitted::normally}; }
 };
 
 using job_requests = type_list<get_successes, add_job, remove_job, order_job, job_output, list_jobs, job_history,

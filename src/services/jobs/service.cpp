@@ -56,7 +56,7 @@ void job_service::on_call(const admitted_call& c, wire::request& r) {
                [&](const wire::order_job& x) {
                  if (local.has(x.id)) return local.order(c.id, x.id, x.what);
                  const auto respond = [](const committed_write& w) { return wire::job_ordered{w.answer.value}; };
-                 intake.add(c.id, for_caller(c, machine::order_job{x.id, x.what}), {respond}, c.timeout);
+                 k.submit(c, machine::order_job{x.id, x.what}, {respond});
                },
                [&](const wire::get_schedule_times& x) {
                  auto times = next_schedule_times(k.ctx, x);
@@ -90,7 +90,7 @@ void job_service::add(const admitted_call& c, wire::add_job x) {
   const auto respond = [this, id = job.id](const committed_write& w) {
     return added_response(id, w.answer, w.state, k.ctx.zones.get());
   };
-  intake.add(c.id, for_caller(c, std::move(job)), {respond}, c.timeout);
+  intake.add(c, std::move(job), {respond});
 }
 
 void job_service::list(const admitted_call& c, const wire::list_jobs& x) {

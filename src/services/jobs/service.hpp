@@ -28,7 +28,7 @@ struct job_service final : service {
   void list(const admitted_call&, const wire::list_jobs&);
 
   kernel& k;
-  job_intake intake{k.ctx, k.submissions, k.levels, k.replica};
+  job_intake intake{k};
   local_jobs local{k.ctx};
   job_calls calls{k.ctx, k.outbox, k.session, local, k.replica};
   job_lists lists{k.ctx, k.names, local};

@@ -8,11 +8,7 @@ namespace coterie::machine {
 answer job_table::execute(turn& t, command_body& body) {
   return visit_in(commands(), body,
                   overloaded{
-                      [&](const register_runner& c) {
-                        auto result = t.who.register_runner(t, c.runner, c.slots);
-                        own(t.session, t.who);
-                        return result;
-                      },
+                      [&](const register_runner& c) { return t.who.register_runner(t, c.runner, c.slots); },
                       [&](const unregister_runner& c) {
                         auto result = t.who.unregister_runner(t, c.runner);
                         if (result.ok()) disown(t, t.session, c.runner);
@@ -41,7 +37,7 @@ void job_table::recall_work(turn& t, const session_end& end) {
 }
 
 void job_table::on_activity(turn& t, session_epoch epoch, bool takes_work) {
-  takes_work ? own(epoch, t.who) : disown(t, epoch);
+  if (!takes_work) disown(t, epoch);
 }
 
 void job_table::on_level_raised(turn& t) {
@@ -63,7 +59,6 @@ std::optional<std::string_view> job_table::removed_by(const command_body& c) con
 std::vector<std::string_view> job_table::subjects_of(const command_body& duty) const {
   std::vector<std::string_view> ids;
   if (const auto* c = get_if<fire_job>(&duty)) ids.push_back(c->id);
-  if (const auto* c = get_if<assign_job>(&duty)) ids.push_back(c->id);
   if (const auto* c = get_if<retime_jobs>(&duty))
     for (const auto& job : c->jobs) ids.push_back(job.id);
   if (const auto* c = get_if<correct_jobs>(&duty))
@@ -72,7 +67,6 @@ std::vector<std::string_view> job_table::subjects_of(const command_body& duty) c
 }
 
 session_epoch runs_at(const machine& m, const job_record& job) {
-  if (m.globals().level < level_with::job_places) return job.owner;
   if (!job.running.empty()) return job.running.back().session;
   if (!job.config.tags.empty()) return {};
   const auto& runner = job.config.runner;
@@ -80,7 +74,7 @@ session_epoch runs_at(const machine& m, const job_record& job) {
 }
 
 bool waits_for_slot(const machine& m, const job_record& job, wall_time now) {
-  const auto from = m.globals().level >= level_with::job_places ? jobs_in(m).ready_from(job) : std::nullopt;
+  const auto from = jobs_in(m).ready_from(job);
   return from && *from + misfire_tolerance < now && !job_table::line_of(job).empty() && m.runnable(job.config.runner);
 }
 
@@ -96,7 +90,6 @@ void job_table::load(const machine& m, const record& r) {
 
 void job_table::loaded(machine& m) {
   if (m.globals().level >= level_with::job_places) abolish_owners();
-  restored(m.who());
 }
 
 void add_fields(digest_builder& d, const job_param& p) {

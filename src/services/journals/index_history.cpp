@@ -24,11 +24,6 @@ void index_history::on_log_settled() {
 
 bool index_history::lacks_range() const { return machine::history_start(k_.replica->machine().globals()) == 0; }
 
-bool index_history::is_upgrade_pending() const {
-  return k_.level() < level_with::own_id_ranges &&
-         (k_.opt.level < level_with::own_id_ranges || !k_.levels.report().waits_for.empty());
-}
-
 // After a restore, an earlier position may lack changes whose entries were lost. After a move, a position from the ids
 // that all clusters share may belong to the abandoned cluster.
 std::uint64_t index_history::first_valid_position() const {
@@ -43,7 +38,7 @@ void index_history::admit(const admitted_call& c, const wire::read_journal& r, s
   chore();
   const auto patience = r.after == wire::from_now ? std::min(c.timeout / 2, proposal_timeout) : duration::zero();
   const auto is_ready = [this, until = k_.ctx.now.steady + patience](bool&) -> result<void> {
-    if (!lacks_range() || is_upgrade_pending()) return {};
+    if (!lacks_range()) return {};
     const auto now = k_.ctx.now.steady;
     if (!has_moved_ && (now >= until || !outbox::quorum_contact(&*k_.replica, now))) return {};
     return fail(errc::unavailable,
@@ -53,7 +48,7 @@ void index_history::admit(const admitted_call& c, const wire::read_journal& r, s
 }
 
 void index_history::chore() {
-  if (!feeds_index_ || is_proposing_ || k_.level() < level_with::own_id_ranges || !lacks_range()) return;
+  if (!feeds_index_ || is_proposing_ || !lacks_range()) return;
   const auto now = k_.ctx.now.steady;
   if (!outbox::quorum_contact(&*k_.replica, now)) return;
   const machine::journal_own_range command{machine::own_range_of(k_.ctx.cluster)};

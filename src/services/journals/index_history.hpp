@@ -31,7 +31,6 @@ class index_history final : public proposer {
 
  private:
   bool lacks_range() const;
-  bool is_upgrade_pending() const;
 
   kernel& k_;
   bool is_move_unsaved_;

@@ -28,9 +28,7 @@ class journal_table final : public service_state {
   const map& all() const { return journals_; }
   const recent_entries& recent() const { return recent_; }
   /// Returns the number of journals that cannot be freed to make room for new ones.
-  std::size_t quota_used(feature_level level) const {
-    return journals_.size() - (level >= level_with::freed_journals ? freeable_.size() : 0);
-  }
+  std::size_t quota_used() const { return journals_.size() - freeable_.size(); }
 
   /// `last_id` is the counter that ids come from.
   answer append(turn&, journal_append&&, std::uint64_t& last_id);

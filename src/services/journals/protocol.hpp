@@ -71,10 +71,7 @@ struct append_journal {
   log_index resent_after{};  ///< See machine::journal_append::resent_after.
 
   using response_type = appended;
-  operation traits() const {
-    return {access_mode::write, prerequisite::log, machine::level_if(bool(resent_after), level_with::safe_resends),
-            admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
   std::size_t payload_size() const {
     std::size_t n = 0;
     for (const auto& i : items) n += sizeof i + i.type.size() + i.message.size();
@@ -91,9 +88,7 @@ struct peek_journal {
   std::string consumer{};
 
   using response_type = entries;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::formed_cluster, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::formed_cluster, admitted::normally}; }
   std::size_t response_limit() const { return page_size_of(max, largest_item); }
 };
 
@@ -104,9 +99,7 @@ struct count_journal {
   std::string consumer{};
 
   using response_type = journal_counts;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::formed_cluster, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::formed_cluster, admitted::normally}; }
 };
 
 /// Moves a cursor past the last entry.
@@ -115,9 +108,7 @@ struct reset_journal {
   std::string consumer{};
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
 };
 
 /// Returns the entries after an id (0 means from the oldest) from this node's local state. It uses no cursor.
@@ -136,7 +127,7 @@ struct read_journal {
 
   using response_type = entries;
   static constexpr operation traits() {
-    return {access_mode::read, prerequisite::formed_cluster, first_level, admitted::while_stopping};
+    return {access_mode::read, prerequisite::formed_cluster, admitted::while_stopping};
   }
   std::size_t response_limit() const { return page_size_of(max, largest_item); }
 };
@@ -146,9 +137,7 @@ struct list_consumers {
   std::string journal;
 
   using response_type = consumer_list;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::formed_cluster, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::formed_cluster, admitted::normally}; }
 };
 
 /// Deletes a consumer's cursor.
@@ -156,9 +145,7 @@ struct remove_consumer {
   std::string journal, consumer;
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::formed_cluster, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::formed_cluster, admitted::normally}; }
 };
 
 /// Waits for exclusive use of a cursor and returns a batch. The caller must then send end_process or cancel.
@@ -168,9 +155,7 @@ struct begin_process {
   std::string consumer{};
 
   using response_type = entries;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::formed_cluster, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::formed_cluster, admitted::normally}; }
   /// A consumer may wait long for its turn, so it reserves a typical batch instead of the largest one.
   std::size_t response_limit() const { return std::min(page_size_of(max, described_item), largest_item); }
 };
@@ -183,17 +168,13 @@ struct end_process {
   std::string consumer{};
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::formed_cluster, first_level, admitted::always};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::formed_cluster, admitted::always}; }
 };
 
 /// Waits until this node has applied everything that was committed before the request.
 struct wait_visible {
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::log, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::log, admitted::normally}; }
 };
 
 /// Subscribes, and then streams journal_ready whenever there are entries after the cursor.
@@ -204,7 +185,7 @@ struct watch_journal {
 
   using response_type = done;
   static constexpr operation traits() {
-    return {access_mode::privileged_read, prerequisite::formed_cluster, first_level, admitted::normally};
+    return {access_mode::privileged_read, prerequisite::formed_cluster, admitted::normally};
   }
 };
 
@@ -214,9 +195,7 @@ struct keep_journal {
   milliseconds keep{0};
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
 };
 
 /// Sets how many characters a journal's messages may have.
@@ -225,9 +204,7 @@ struct limit_messages {
   std::uint32_t points = 0;
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, level_with::long_entries, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
 };
 
 using journal_requests =

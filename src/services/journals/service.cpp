@@ -76,11 +76,9 @@ void journal_service::append(const admitted_call& c, machine::journal_append com
   const auto guard = command.guard;
   if (!guard) return k.submit(c, std::move(command), std::move(plan));
   auto body = for_caller(c, std::move(command));
-  const auto level = level_of(body);
-  fenced.pass(c, *guard, level,
-              [this, id = c.id, body = std::move(body), plan = std::move(plan)](duration left) mutable {
-                k.submissions.submit(id, std::move(body), std::move(plan), left);
-              });
+  fenced.pass(c, *guard, [this, id = c.id, body = std::move(body), plan = std::move(plan)](duration left) mutable {
+    k.submissions.submit(id, std::move(body), std::move(plan), left);
+  });
 }
 
 void journal_service::on_happening(const machine::happening& h) {

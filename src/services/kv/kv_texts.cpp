@@ -110,8 +110,7 @@ void kv_texts::finish(call_id id, open_answer&& a) {
 }
 
 void kv_texts::on_changed(const machine::kv_changed& x) {
-  const bool is_apart = x.value && x.value->size() > machine::short_value_bytes &&
-                        replica_->machine().globals().level >= level_with::kv_on_disk;
+  const bool is_apart = x.value && x.value->size() > machine::short_value_bytes;
   is_apart ? recent_.keep(x.key, *x.value, x.revision) : recent_.forget(x.key);
 }
 

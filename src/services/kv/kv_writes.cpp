@@ -1,14 +1,12 @@
 #include "services/kv/kv_writes.hpp"
 
-#include <algorithm>
 #include <utility>
 
 namespace coterie::engine {
 
-void kv_writes::submit(admitted_call c, machine::command_body body, write_plan plan,
+void kv_writes::submit(const admitted_call& c, machine::command_body body, write_plan plan,
                        const std::optional<machine::lock_guard>& guard, std::size_t value_bytes) {
   body.client = c.client;
-  c.level = std::max(c.level, level_of(body));
   auto send = [this, id = c.id, body = std::move(body), plan = std::move(plan)](duration left) mutable {
     k_.submissions.submit(id, std::move(body), std::move(plan), left);
   };
@@ -16,7 +14,7 @@ void kv_writes::submit(admitted_call c, machine::command_body body, write_plan p
     if (!pace_.holds_back(value_bytes)) return send(left);
     pace_.hold_back(id, value_bytes, left, std::move(send));
   };
-  guard ? fenced_.pass(c, *guard, c.level, std::move(pace)) : k_.at_level(c, std::move(pace));
+  guard ? fenced_.pass(c, *guard, std::move(pace)) : k_.at_level(c, std::move(pace));
 }
 
 }  // namespace coterie::engine

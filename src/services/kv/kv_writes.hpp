@@ -14,7 +14,7 @@ class kv_writes {
 
   /// Submits the command once the cluster has its level, its fencing token is current, and the disk has time for
   /// `value_bytes`. The guard must not refer into the command.
-  void submit(admitted_call, machine::command_body, write_plan, const std::optional<machine::lock_guard>&,
+  void submit(const admitted_call&, machine::command_body, write_plan, const std::optional<machine::lock_guard>&,
               std::size_t value_bytes);
 
  private:

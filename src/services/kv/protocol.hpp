@@ -71,8 +71,7 @@ struct set_kv {
   using response_type = kv_set;
   /// An application that is stopping may still remove its keys.
   operation traits() const {
-    return {access_mode::write, prerequisite::log, level_with::kv,
-            change.value ? admitted::normally : admitted::while_stopping};
+    return {access_mode::write, prerequisite::log, change.value ? admitted::normally : admitted::while_stopping};
   }
   std::size_t payload_size() const { return change.key.size() + (change.value ? change.value->size() : 0); }
 };
@@ -88,9 +87,7 @@ struct get_kv {
   std::uint32_t max_bytes = 0;
 
   using response_type = kv_list;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::log, level_with::kv, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::log, admitted::normally}; }
   std::size_t response_limit() const {
     return page_size_of(prefix ? part.max : 1, keys_only ? described_item : largest_item);
   }
@@ -105,8 +102,7 @@ struct page_kv {
 
   using response_type = kv_list;
   operation traits() const {
-    return {access_mode::read, view != 0 ? prerequisite::formed_cluster : prerequisite::log, level_with::kv,
-            admitted::normally};
+    return {access_mode::read, view != 0 ? prerequisite::formed_cluster : prerequisite::log, admitted::normally};
   }
   std::size_t response_limit() const { return page_size_of(part.max, largest_item); }
 };
@@ -116,7 +112,7 @@ struct close_pages {
   std::uint64_t view = 0;
 
   using response_type = done;
-  static constexpr operation traits() { return {access_mode::read, prerequisite::none, first_level, admitted::always}; }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::none, admitted::always}; }
 };
 
 /// Responds with an empty list that has the starting revision, and then streams kv_out. Fails with errc::retention_gap
@@ -127,9 +123,7 @@ struct watch_kv {
   std::optional<std::uint64_t> after{};  ///< nullopt = from now on
 
   using response_type = kv_list;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::log, level_with::kv, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::log, admitted::normally}; }
 };
 
 using kv_requests = type_list<set_kv, get_kv, page_kv, close_pages, watch_kv>;

@@ -1,28 +1,13 @@
 #include "services/kv/service.hpp"
 
-#include <fmt/format.h>
-
 #include "base/overloaded.hpp"
 
 namespace coterie::engine {
-namespace {
-
-/// A value that is too long for a cluster with earlier versions is refused as these do it.
-result<void> fits_level(const machine::change_kv& c, const std::optional<replica>& r) {
-  if (!c.value || c.value->size() <= machine::memory_value_bytes || !r ||
-      r->machine().globals().level != level_with::kv)
-    return {};
-  return fail(errc::limit, fmt::format("the value has {} bytes, at most {} are allowed until all members are upgraded",
-                                       c.value->size(), machine::memory_value_bytes));
-}
-
-}  // namespace
 
 void kv_service::on_call(const admitted_call& c, wire::request& r) {
   visit_in(requests(), r,
            overloaded{
                [&](wire::set_kv& x) {
-                 if (const auto ok = fits_level(x.change, k.replica); !ok) return k.ctx.reply(c.id, ok.error());
                  const auto guard = x.change.guard;
                  const auto size = x.change.value ? x.change.value->size() : 0;
                  const auto respond = [](const committed_write& w) {

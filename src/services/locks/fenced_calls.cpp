@@ -5,9 +5,9 @@
 namespace coterie::engine {
 
 // The lock may have been acquired through a node that is ahead of this one.
-void fenced_calls::pass(const admitted_call& c, const machine::lock_guard& guard, feature_level needed,
+void fenced_calls::pass(const admitted_call& c, const machine::lock_guard& guard,
                         std::function<void(duration left)> go) {
-  const auto ready = [this, guard, needed, asked = k_.ctx.now.steady](bool& for_good) -> result<void> {
+  const auto ready = [this, guard, needed = c.level, asked = k_.ctx.now.steady](bool& for_good) -> result<void> {
     if (auto ok = k_.level_for_call(needed, asked, for_good); !ok) return ok;
     if (guards_.knows(guard)) return {};
     return fail(errc::lock_lost, fmt::format("the lock '{}' was never held with fencing token {}: nothing was done",

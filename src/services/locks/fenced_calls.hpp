@@ -12,8 +12,9 @@ class fenced_calls {
  public:
   fenced_calls(kernel& k, lock_guards& guards) : k_(k), guards_(guards) {}
 
-  /// Calls `go` with the remaining time once the cluster has the level and the token is current, or refuses the call.
-  void pass(const admitted_call&, const machine::lock_guard&, feature_level, std::function<void(duration left)> go);
+  /// Calls `go` with the remaining time once the cluster has the request's level and the token is current, or
+  /// refuses the call.
+  void pass(const admitted_call&, const machine::lock_guard&, std::function<void(duration left)> go);
 
  private:
   kernel& k_;

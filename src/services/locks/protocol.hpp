@@ -107,10 +107,7 @@ struct acquire_lock {
   milliseconds delay{0};      ///< as of machine::lock_acquire
 
   using response_type = lock_granted;
-  operation traits() const {
-    return {access_mode::write, prerequisite::log,
-            shared || delay != milliseconds::zero() ? level_with::shared_locks : first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
 };
 
 /// Releases a lock that this node holds.
@@ -121,7 +118,7 @@ struct release_lock {
   bool by_operator = false, after_disconnect = false;
 
   using response_type = done;
-  static constexpr operation traits() { return {access_mode::write, prerequisite::log, first_level, admitted::always}; }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::always}; }
 };
 
 /// Ends a hold, regardless of who has it.
@@ -130,9 +127,7 @@ struct break_lock {
   std::uint64_t fence = 0;
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, level_with::shared_locks, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
 };
 
 /// Replies to lock_asked, for a client that caches a grant.
@@ -141,7 +136,7 @@ struct tell_lock {
 
   using response_type = done;
   static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, first_level, admitted::always, "HTTP clients do not cache grants"};
+    return {access_mode::write, prerequisite::log, admitted::always, "HTTP clients do not cache grants"};
   }
 };
 
@@ -152,9 +147,7 @@ struct list_locks {
   page part{};
 
   using response_type = lock_list;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::log, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::log, admitted::normally}; }
   std::size_t response_limit() const { return page_size_of(name.empty() ? part.max : 1, described_item); }
 };
 

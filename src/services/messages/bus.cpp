@@ -91,11 +91,11 @@ void bus::notify(call_id id, wire::invalidation_out i) {
   ctx_.reply(id, std::move(i), false);
 }
 
-// The digests of all members leave half of gossip's table to other data. Older members depend on digests, so they get
-// as many as their own version would send. A cache never changes its stream, because its numbers must keep rising.
+// The digests of all members leave half of gossip's table to other data. A cache never changes its stream, because its
+// numbers must keep rising.
 std::string bus::choose_stream(const std::string& cache) {
   if (own_.contains(cache)) return cache;
-  const auto share = older_.empty() ? ctx_.opt->swim.max_user_data / 2 / (live().size() + 1) : max_own_streams;
+  const auto share = ctx_.opt->swim.max_user_data / 2 / (live().size() + 1);
   has_all_streams_ = has_all_streams_ || own_.size() >= std::min(share, max_own_streams);
   return has_all_streams_ || is_too_long_for_digest(cache) ? std::string(shared_stream) : cache;
 }
@@ -105,11 +105,7 @@ std::string bus::stream_of(const std::string& cache) const {
 }
 
 void bus::send(node_id to, const wire::invalidation& v) {
-  if (!is_shared(v) || older_.is_current(to))
-    return void(links_.send(to, wire::invalidations{ctx_.boot, std::vector(1, v)}));
-  auto named = v;
-  named.cache = cache_in(v);
-  older_.send(to, std::move(named));
+  links_.send(to, wire::invalidations{ctx_.boot, std::vector(1, v)});
 }
 
 void bus::invalidate(call_id id, const wire::invalidate_cache& i, instant deadline) {
@@ -129,11 +125,8 @@ void bus::invalidate(call_id id, const wire::invalidate_cache& i, instant deadli
                           fmt::format("the value has {} bytes, the limit is {}", i.copy->value->size(), most)));
   const auto stream = choose_stream(i.cache);
   const bool shares = stream == shared_stream;
-  if (auto why = shares ? older_.refusal_of(i.cache) : std::string(); !why.empty())
-    return ctx_.refuse(id, errc::limit, std::move(why));
   auto& mine = own_[stream];
   wire::invalidation v{shares ? stream + i.cache : i.cache, ++mine.last, i.key, i.wait, i.copy, i.mark};
-  if (shares) older_.expect(i.cache, v.seq);
   if (v.copy && v.copy->time == 0) v.copy->time = leases_.next_copy_time();
   mine.ring.push_back(v);
   if (v.copy) mine.ring.back().copy->value.reset();  // who missed it forgets the key instead
@@ -259,12 +252,9 @@ void bus::pull(node_id from, const std::string& stream, progress& p) {
 }
 
 void bus::on_pull(node_id from, const wire::invalidation_pull& p) {
-  // An older member asks for a cache of the shared stream by its name. A cache that may still get a stream of its own
-  // has no number yet, because the member would skip that stream's first invalidations.
-  const bool is_stream = own_.contains(p.cache), shares = has_all_streams_ || is_too_long_for_digest(p.cache);
-  const auto it = own_.find(is_stream || !shares ? p.cache : std::string(shared_stream));
+  const auto it = own_.find(p.cache);
   const std::uint64_t last = it == own_.end() ? 0 : it->second.last;
-  if (p.boot != ctx_.boot || !is_stream || p.after + it->second.ring.size() < last) {
+  if (p.boot != ctx_.boot || it == own_.end() || p.after + it->second.ring.size() < last) {
     links_.send(from, wire::invalidation_gone{p.cache, ctx_.boot, last});
     return;
   }
@@ -287,7 +277,6 @@ void bus::on_ack(node_id from, const wire::invalidation_ack& a) {
   if (a.cache.empty()) return grantors_.on_confirmed(from);
   // That node has cleared its caches. It does not know their names, and confirms each once its client caches have too.
   if (a.cache == shared_stream) return repeat_awaited(from);
-  older_.on_ack(from, a);
   if (const auto w = waits_.find(a.cache); w != waits_.end())
     confirm(w, from, std::min(a.seq, own_.at(stream_of(a.cache)).last));
 }
@@ -307,8 +296,6 @@ void bus::confirm(waits::iterator w, node_id from, std::uint64_t upto) {
 void bus::on_member(const swim::event& e) {
   const auto who = e.who.info.id;
   if (who == ctx_.self) return;
-  if (const auto shared = own_.find(std::string(shared_stream)); older_.update(e.who) && shared != own_.end())
-    for (const auto& v : shared->second.ring) older_.expect(cache_in(v), v.seq, who);
   const bool has_returned = e.kind == swim::event_kind::alive_again || e.kind == swim::event_kind::joined;
   if (grantors_.update(who, is_living(e.who.state)) || has_returned) repeat_awaited(who);
   const auto boot = e.who.inc.epoch;
@@ -398,7 +385,6 @@ void bus::excuse_failed() {
 
 void bus::on_forgotten(node_id who) {
   grantors_.forget(who);
-  older_.forget(who);
   lives_.erase(who);
   give_up_on(who);
   drop_progress(who);
@@ -516,7 +502,6 @@ void bus::chore() {
   tell_verified();
   excuse_failed();
   clear_after_crashes();
-  older_.chore();
 }
 
 void bus::run_timers() {

@@ -25,7 +25,6 @@
 #include "services/messages/cache_trust.hpp"
 #include "services/messages/invalidation_gate.hpp"
 #include "services/messages/lease_grantors.hpp"
-#include "services/messages/older_peers.hpp"
 #include "swim/membership.hpp"
 #include "wire/peer.hpp"
 
@@ -41,7 +40,6 @@ class bus {
         trust_(c, r, m),
         leases_(c, was_grantor),
         grantors_(c, l, m, d),
-        older_(c, l, m),
         gate_(c),
         to_listeners_(c) {}
 
@@ -211,7 +209,6 @@ class bus {
   cache_trust trust_;
   cache_leases leases_;
   lease_grantors grantors_;
-  older_peers older_;
   invalidation_gate gate_;
   std::map<std::string, local_cache> caches_;
   std::map<call_id, std::string> cache_of_;  // the cache of each caller in caches_

@@ -6,7 +6,6 @@ sources += files(
   'gap_notices.cpp',
   'lease_grantors.cpp',
   'message_rules.cpp',
-  'older_peers.cpp',
   'questions.cpp',
   'service.cpp',
 )

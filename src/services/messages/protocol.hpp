@@ -112,7 +112,7 @@ enum class answer_kind : std::uint8_t {
   nobody,    ///< there is no function for the channel
   late,      ///< not in time
   gone,      ///< the node is
-  outdated,  ///< it knows no questions
+  outdated,  ///< No node sends this. It keeps the numbers of the others.
   busy,      ///< it has too many already
 };
 
@@ -152,9 +152,7 @@ struct register_cache {
   bool local = false;                          ///< no other node is told: answered once
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::none, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::none, admitted::normally}; }
 };
 
 /// Invalidates a key, a tag or a whole cache on all nodes. A node that stops or leaves accepts it until its farewell.
@@ -165,15 +163,13 @@ struct invalidate_cache {
   std::uint64_t except = 0;        ///< the register_cache call that need not be told
   std::optional<cache_copy> copy{};
   std::optional<machine::lock_guard> guard{};
-  std::string mark{};  ///< without a key: only entries with this mark. Earlier versions forget the whole cache
+  std::string mark{};  ///< without a key: only entries with this mark
   /// With `wait`, only the cluster can excuse a member, because this node's gossip is wrong if the node is partitioned.
   /// The caller must hold a follow_quorum call, which ensures that the replica is current.
   bool require_quorum = false;
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::none, first_level, admitted::while_stopping};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::none, admitted::while_stopping}; }
   std::size_t payload_size() const { return (key ? key->size() : 0) + (copy && copy->value ? copy->value->size() : 0); }
 };
 
@@ -188,9 +184,7 @@ struct poll_cache {
   std::optional<std::string> prefix{};
 
   using response_type = cache_lease;
-  static constexpr operation traits() {
-    return {access_mode::privileged_read, prerequisite::none, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::privileged_read, prerequisite::none, admitted::normally}; }
 };
 
 /// Polls several distinct caches. The node responds for all of them as soon as it would respond for one.
@@ -205,8 +199,7 @@ struct poll_caches {
 struct list_caches {
   using response_type = cache_list;
   static constexpr operation traits() {
-    return {access_mode::read, prerequisite::none, first_level, admitted::normally,
-            "the cluster overview includes the caches"};
+    return {access_mode::read, prerequisite::none, admitted::normally, "the cluster overview includes the caches"};
   }
 };
 
@@ -217,9 +210,7 @@ struct publish {
   std::string instance{};   ///< A client names itself as APPLICATION/INSTANCE.
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::none, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::none, admitted::normally}; }
   std::size_t payload_size() const { return channel.size() + body.size(); }
 };
 
@@ -227,12 +218,10 @@ struct publish {
 struct listen {
   std::string channel;
   bool own = false;   ///< also to what this node publishes
-  bool gaps = false;  ///< Also streams message_gap, which a CLI before 1.3.0 cannot decode.
+  bool gaps = false;  ///< Also streams message_gap.
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::privileged_read, prerequisite::none, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::privileged_read, prerequisite::none, admitted::normally}; }
 };
 
 /// Calls the channel's handler on the named node, or on all live nodes including this one. Streams a node_answer for
@@ -244,9 +233,7 @@ struct ask_nodes {
   std::string instance{};      ///< See publish::instance.
 
   using response_type = node_answer;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::none, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::none, admitted::normally}; }
   std::size_t payload_size() const { return channel.size() + body.size(); }
 };
 
@@ -256,9 +243,7 @@ struct take_questions {
   std::string client_id{}, instance{};  ///< Both are empty for the node's anonymous handler.
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::none, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::none, admitted::normally}; }
 };
 
 /// Replies to a question_out.
@@ -268,9 +253,7 @@ struct answer_question {
   std::string body;  ///< or why there is none
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::none, first_level, admitted::always};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::none, admitted::always}; }
   std::size_t payload_size() const { return body.size(); }
 };
 
@@ -327,12 +310,12 @@ struct user_message {
   static constexpr delivery sent_as = delivery::bulk_awaiting_dial;
 };
 
-/// What an application asks the function that a host has for the channel (from level 3 on). Sent once.
+/// What an application asks the function that a host has for the channel. Sent once.
 struct user_question {
   std::uint64_t id = 0;  ///< chosen by the asking node
   std::string channel, body;
   std::chrono::milliseconds patience{0};  ///< so long the asking node waits
-  bool each_instance = false;             ///< Earlier versions ignore this, and answer once for the node.
+  bool each_instance = false;             ///< Each instance answers, instead of one for the node.
   std::string instance{};
 
   static constexpr delivery sent_as = delivery::bulk;

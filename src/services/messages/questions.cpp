@@ -9,8 +9,7 @@
 namespace coterie::engine {
 
 namespace {
-constexpr std::uint16_t knows_questions = 3;  // feature level
-constexpr std::size_t max_open = 65'536;      // nodes that have not answered, of all questions
+constexpr std::size_t max_open = 65'536;  // nodes that have not answered, of all questions
 constexpr std::size_t max_tasks = 10'000;
 constexpr std::size_t max_question_bytes = 64u << 20;
 constexpr std::size_t max_reason = 1'000;  // bytes of why a function failed
@@ -50,19 +49,10 @@ void questions::ask(call_id call, const wire::ask_nodes& a, duration patience) {
   open_ += to.size();
   for (const auto* m : to) q->second.open.emplace(m->info.id, asked{m->inc.epoch});
   for (const auto* m : to)
-    if (auto why = obstacle(*m); !why.empty())
-      tell(q, m->info.id, is_living(m->state) ? wire::answer_kind::outdated : wire::answer_kind::gone, std::move(why));
+    if (m->info.id != ctx_.self && !is_living(m->state))
+      tell(q, m->info.id, wire::answer_kind::gone, fmt::format("it is {}", to_string(m->state)));
   send(id, q->second);
   end_if_told(id);
-}
-
-/// Why it can't be asked; empty = it can.
-std::string questions::obstacle(const swim::member& m) const {
-  if (m.info.id == ctx_.self) return {};
-  if (!is_living(m.state)) return fmt::format("it is {}", to_string(m.state));
-  if (m.info.protocol_max < knows_questions)
-    return "its version or the cluster's feature level does not support request/reply: see coterie cluster level";
-  return {};
 }
 
 void questions::send(std::uint64_t id, question& q) {

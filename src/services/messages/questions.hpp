@@ -73,7 +73,6 @@ class questions {
     std::string client_id, instance;
   };
 
-  std::string obstacle(const swim::member&) const;
   void send(std::uint64_t id, question&);
   void tell(question_map::iterator, node_id, wire::answer_kind, std::string body);
   void end_if_told(std::uint64_t id);

@@ -31,9 +31,7 @@ void message_service::on_call(const admitted_call& c, wire::request& r) {
 }
 
 void message_service::poll_caches(const admitted_call& c, std::vector<wire::poll_cache> polls, bool is_list) {
-  const auto ready = [this, asked = k.ctx.now.steady](bool& for_good) {
-    return k.level_for_clients(level_with::cache_leases, asked, for_good);
-  };
+  const auto ready = [this](bool& for_good) { return k.level_for_clients(for_good); };
   k.early.pass(c.id, c.timeout, ready, [this, id = c.id, polls = std::move(polls), is_list](duration) {
     bus.poll_caches(id, polls, is_list);
     if (bus.leases().follows_commits() && !k.reads.is_younger_than(max_confirmation_age)) k.reads.refresh();
@@ -51,7 +49,7 @@ void message_service::on_log_settled() {
 }
 
 void message_service::invalidate_fenced(const admitted_call& c, const wire::invalidate_cache& x) {
-  fenced.pass(c, *x.guard, level_with::lock_guards, [this, c, x](duration) {
+  fenced.pass(c, *x.guard, [this, c, x](duration) {
     k.reads.wait(c.id, c.deadline, [this, x](const ready_read& read) {
       if (const auto no = why_not(k.replica->machine(), *x.guard)) return k.ctx.refuse(read.id, no->code, no->text);
       bus.invalidate(read.id, x, read.deadline);

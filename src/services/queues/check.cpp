@@ -218,11 +218,9 @@ std::string stack_trace_of(std::vector<failure_part> parts) {
   return text;
 }
 
-void fit_to_limits(entry_end& e, const limits& max, feature_level level) {
+void fit_to_limits(entry_end& e, const limits& max) {
   if (e.what > work_outcome::postponed) e.what = work_outcome::failed;  // Other outcomes share its command.
-  const bool has_history = level >= level_with::attempt_history;
-  if (!has_history || (e.what != work_outcome::failed && e.what != work_outcome::refused)) e.failure.clear();
-  if (!has_history && e.what == work_outcome::postponed) e.what = work_outcome::failed;
+  if (e.what != work_outcome::failed && e.what != work_outcome::refused) e.failure.clear();
   fit_failure(e.failure, max);
   if (e.pause) e.pause = std::clamp(*e.pause, milliseconds(0), max.queue_span_max);
   if (e.what != work_outcome::done)

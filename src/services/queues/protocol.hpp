@@ -21,7 +21,7 @@ struct queue_entry {
   std::uint32_t attempt = 1;  ///< of one that is aside: its last
   wall_time created{};
   std::string error{};  ///< the last one
-  /// This is set if the last delivery was at level 6 or above, so a worker knows that it may postpone the entry.
+  /// This is unset before the first delivery, and if the last one was stored below level 6.
   std::optional<std::uint32_t> postponements{};
 };
 
@@ -162,9 +162,7 @@ struct set_queue {
   machine::queue_options options{};
 
   using response_type = done;
-  operation traits() const {
-    return {access_mode::write, prerequisite::log, machine::queue_level(queue), admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
 };
 
 /// Removes a queue with all its entries. Fails with errc::held while it has workers or active entries.
@@ -172,23 +170,17 @@ struct drop_queue {
   std::string queue;
 
   using response_type = queue_changed;
-  operation traits() const {
-    return {access_mode::write, prerequisite::log, machine::queue_level(queue), admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
 };
 
-/// Adds entries atomically, and returns an id for each. The node drops the parts of their trace context that the
-/// cluster's level does not support.
+/// Adds entries atomically, and returns an id for each.
 struct add_entries {
   std::string queue;
   std::vector<machine::queue_item> items{};
   log_index resent_after{};  ///< See machine::journal_append::resent_after.
 
   using response_type = appended;
-  operation traits() const {
-    return {access_mode::write, prerequisite::log, machine::level_for_add(queue, items, resent_after),
-            admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
   std::size_t payload_size() const {
     std::size_t n = 0;
     for (const auto& i : items) n += sizeof i + bytes_of(i);
@@ -206,9 +198,7 @@ struct work_queue {
   std::uint32_t window = 0;
 
   using response_type = working;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
 };
 
 /// Acknowledges this many bytes of the messages that were delivered to a worker with a window.
@@ -216,7 +206,7 @@ struct add_credit {
   std::uint64_t worker = 0, message_bytes = 0;
 
   using response_type = done;
-  static constexpr operation traits() { return {access_mode::write, prerequisite::log, first_level, admitted::always}; }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::always}; }
 };
 
 /// Stops deliveries to a worker, except for those in flight. An entry that fails from now on is requeued. The worker's
@@ -225,7 +215,7 @@ struct end_work {
   std::uint64_t worker = 0;
 
   using response_type = done;
-  static constexpr operation traits() { return {access_mode::write, prerequisite::log, first_level, admitted::always}; }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::always}; }
 };
 
 /// Reports an entry's outcome (`fence`, `what`, `message` and `pause`), and responds before it is committed. Fails with
@@ -235,7 +225,7 @@ struct end_entry {
   machine::entry_end end{};
 
   using response_type = done;
-  static constexpr operation traits() { return {access_mode::write, prerequisite::log, first_level, admitted::always}; }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::always}; }
 };
 
 /// Reports the progress of an entry that this node delivered, and responds at once. The node replicates it shortly.
@@ -246,7 +236,7 @@ struct tell_progress {
 
   using response_type = done;
   static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, first_level, admitted::while_stopping,
+    return {access_mode::write, prerequisite::log, admitted::while_stopping,
             "HTTP workers use set_progress, which works at any node"};
   }
   std::size_t payload_size() const { return text.size(); }
@@ -257,9 +247,7 @@ struct list_queues {
   std::string queue{};  ///< empty = all
 
   using response_type = queue_list;
-  operation traits() const {
-    return {access_mode::read, prerequisite::log, machine::queue_level(queue), admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::log, admitted::normally}; }
   std::size_t response_limit() const { return page_size_of(queue.empty() ? 1'000 : 1, described_item); }
 };
 
@@ -270,9 +258,7 @@ struct list_aside {
   std::uint32_t max = 100;
 
   using response_type = entry_list;
-  operation traits() const {
-    return {access_mode::read, prerequisite::log, machine::queue_level(queue), admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::log, admitted::normally}; }
   std::size_t response_limit() const { return page_size_of(max, largest_item); }
 };
 
@@ -283,27 +269,21 @@ struct order_entry {
   machine::entry_order what = machine::entry_order::retry;
 
   using response_type = queue_changed;
-  operation traits() const {
-    return {access_mode::write, prerequisite::log, machine::queue_level(queue), admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
 };
 
 struct control_queue {
   machine::queue_control change;
 
   using response_type = done;
-  operation traits() const {
-    return {access_mode::write, prerequisite::log, change.traits().level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
 };
 
 struct set_delivery {
   machine::queue_set_delivery change;
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, level_with::delivery_options, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
 };
 
 /// Lists entries in the order of their ids. Each entry is read linearizably, but a page is not a snapshot.
@@ -314,9 +294,7 @@ struct list_entries {
   bool newest_first = false;
 
   using response_type = entry_page;
-  operation traits() const {
-    return {access_mode::read, prerequisite::log, machine::queue_level(queue), admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::log, admitted::normally}; }
   std::size_t response_limit() const { return page_size_of(max, largest_item); }
 };
 
@@ -327,9 +305,7 @@ struct get_entry_history {
   std::uint64_t id = 0;
 
   using response_type = entry_history;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::formed_cluster, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::formed_cluster, admitted::normally}; }
   static constexpr std::size_t response_limit() {
     return machine::limits().attempts_kept * machine::limits().failure_bytes;
   }
@@ -343,9 +319,7 @@ struct wait_entry {
   std::chrono::milliseconds wait{0};
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::read, prerequisite::log, level_with::queue_control, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::read, prerequisite::log, admitted::normally}; }
 };
 
 /// Applies an action to one page of the matching entries, in one commit. Repeat it with `rest` until that is empty,
@@ -357,18 +331,14 @@ struct change_entries {
   bool release_keys = false;
 
   using response_type = entries_changed;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, level_with::queue_control, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
 };
 
 struct release_queue_key {
   std::string queue, key;
 
   using response_type = queue_changed;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, level_with::queue_control, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
 };
 
 /// Commits the progress of any delivery. Fails with errc::lock_lost unless its fencing token is current.
@@ -377,9 +347,7 @@ struct set_progress {
   machine::entry_progress report{};
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, level_with::queue_control, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
   std::size_t payload_size() const { return report.text.size(); }
 };
 

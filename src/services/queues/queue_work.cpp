@@ -72,7 +72,7 @@ void queue_work::end(call_id id, const wire::end_entry& e) {
   auto& q = look_at(e.queue);
   if (const auto it = q.held.find(fence); it != q.held.end() && it->second.is == holding::stage::runs) {
     auto end = e.end;
-    machine::fit_to_limits(end, ctx_.opt->limits, replica_->machine().globals().level);
+    machine::fit_to_limits(end, ctx_.opt->limits);
     if (end.what == work_outcome::failed && (it->second.cut_off || q.workers.is_retired(fence)))
       end = {.what = work_outcome::handed_back};
     finish(e.queue, q, it->second, std::move(end));
@@ -318,7 +318,6 @@ void queue_work::chore() {
 }
 
 void queue_work::replicate_progress(const std::string& name, queue& q) {
-  if (replica_->machine().globals().level < level_with::queue_control) return;
   machine::queue_progress command{name};
   for (auto& [fence, h] : q.held)
     if (std::exchange(h.has_new_progress, false) && h.is == holding::stage::runs)
@@ -329,7 +328,7 @@ void queue_work::replicate_progress(const std::string& name, queue& q) {
 }
 
 void queue_work::tell_places(const std::string& name, queue& q) {
-  if (q.tells_places || !session_.epoch() || replica_->machine().globals().level < machine::queue_level(name)) return;
+  if (q.tells_places || !session_.epoch()) return;
   std::uint32_t told = 0;
   if (const auto* known = queues_in(replica_->machine()).find(name))
     if (const auto it = known->record().workers.find(session_.epoch()); it != known->record().workers.end())

@@ -46,7 +46,7 @@ class queue_work final : public disk_reader, public proposer {
   void on_lapsed();
   void tick();
   instant next_wake() const { return deadlines_.empty() ? never : std::get<instant>(*deadlines_.begin()); }
-  /// Replicates progress, and notices when the cluster's level has risen.
+  /// Replicates progress, and checks all queues for work that can begin.
   void chore();
   /// Begins what can begin, and tells the log what is news; all ends of a turn are one command for each queue.
   void settle();

@@ -75,15 +75,7 @@ void queue_service::on_call(const admitted_call& c, wire::request& r) {
            });
 }
 
-void queue_service::add(admitted_call c, machine::queue_add command) {
-  // Tracing is often enabled without the application's knowledge, so it must not make adds fail during an upgrade.
-  if (const auto level = k.level(); level < level_with::trace_states) {
-    for (auto& item : command.items) {
-      item.tracestate.clear();
-      if (level < level_with::queue_control) item.traceparent.clear();
-    }
-    c.level = command.traits().level;
-  }
+void queue_service::add(const admitted_call& c, machine::queue_add command) {
   k.at_level(c, [this, c, command = std::move(command)](duration left) mutable {
     auto plan = respond_with_ids(command.items.size());
     if (may_merge(command, k.replica))

@@ -25,7 +25,7 @@ struct queue_service final : service {
   void enter(work_stage) override;
   pending_work pending(work_stage) const override;
   bool settle() override;
-  void add(admitted_call, machine::queue_add);
+  void add(const admitted_call&, machine::queue_add);
 
   kernel& k;
   queue_work work{k.ctx, k.outbox, k.session, k.replica};

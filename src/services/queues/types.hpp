@@ -184,11 +184,11 @@ struct queue_set {
 };
 
 /// Removes a queue with all its entries and keys; refused while it has workers. Answer: value = 1 when it was there;
-/// below level 5, `unavailable` with a value if only some of its keys were removed, and the command must be repeated.
+/// below level 5, `unavailable` with a value if only some of its keys were removed.
 struct queue_drop {
   std::string queue;
   command_traits traits() const {
-    return {queue_level(queue), sender::any_node, effect::changes_data, resubmit::until_complete, own_entry};
+    return {queue_level(queue), sender::any_node, effect::changes_data, resubmit::if_asked, own_entry};
   }
 };
 
@@ -245,8 +245,8 @@ inline std::size_t bytes_of(const entry_end& e) {
   return size;
 }
 
-/// Reduces a worker's outcome, which must never be refused, to what the limits and the feature level allow.
-void fit_to_limits(entry_end&, const limits&, feature_level);
+/// Reduces a worker's outcome, which must never be refused, to what the limits allow.
+void fit_to_limits(entry_end&, const limits&);
 
 /// Each counts only with the session and the fence of the delivery. Any session may end a detached_delivery.
 struct queue_end {

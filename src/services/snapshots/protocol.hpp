@@ -37,7 +37,7 @@ struct read_snapshot {
 
   using response_type = snapshot_page;
   static constexpr operation traits() {
-    return {access_mode::privileged_read, prerequisite::formed_cluster, first_level, admitted::normally,
+    return {access_mode::privileged_read, prerequisite::formed_cluster, admitted::normally,
             "a snapshot contains all data and the tokens' hashes"};
   }
 };

@@ -32,9 +32,7 @@ struct add_token {
   machine::token_record token;
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, level_with::tokens, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
 };
 
 /// Revokes an API token.
@@ -42,24 +40,20 @@ struct remove_token {
   std::string id;
 
   using response_type = done;
-  static constexpr operation traits() {
-    return {access_mode::write, prerequisite::log, level_with::tokens, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
 };
 
 /// Lists the tokens. The read is linearizable.
 struct list_tokens {
   using response_type = token_list;
-  static constexpr operation traits() {
-    return {access_mode::privileged_read, prerequisite::log, first_level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::privileged_read, prerequisite::log, admitted::normally}; }
 };
 
 /// Streams this node's list of tokens, immediately and after each change.
 struct follow_tokens {
   using response_type = token_list;
   static constexpr operation traits() {
-    return {access_mode::privileged_read, prerequisite::formed_cluster, first_level, admitted::normally};
+    return {access_mode::privileged_read, prerequisite::formed_cluster, admitted::normally};
   }
 };
 

@@ -18,7 +18,7 @@ std::chrono::milliseconds lifetime_of(const wire::token_expiry& t) { return t.en
 
 /// A token's notice begins this long before its expiry, and ends this long after it.
 std::chrono::milliseconds notice_period(const wire::token_expiry& t) {
-  return t.added == wall_time() ? longest_notice : std::min(longest_notice, lifetime_of(t) / 3);
+  return std::min(longest_notice, lifetime_of(t) / 3);
 }
 }  // namespace
 

@@ -27,8 +27,7 @@ bool start_lifetime(token_record& token, wall_time now) {
   return true;
 }
 
-std::size_t token_table::quota_used(feature_level level, wall_time now) const {
-  if (level < level_with::token_lifetimes) return tokens_.size();
+std::size_t token_table::quota_used(wall_time now) const {
   return std::ranges::count_if(tokens_, [&](const auto& entry) { return !has_expired(entry.second, now); });
 }
 

@@ -20,7 +20,7 @@ class token_table final : public service_state {
   using map = std::map<std::string, token_record, std::less<>>;
   const map& all() const { return tokens_; }
   /// Returns the number of tokens that count towards the limit.
-  std::size_t quota_used(feature_level, wall_time now) const;
+  std::size_t quota_used(wall_time now) const;
 
   answer execute(turn&, command_body&) override;
   void load(const machine&, const record&) override;

@@ -28,10 +28,7 @@ struct step_kv {
   machine::step_kv step;
 
   using response_type = kv_stepped;
-  operation traits() const {
-    const auto level = step.requires_existence() ? level_with::existence_conditions : step.traits().level;
-    return {access_mode::write, prerequisite::log, level, admitted::normally};
-  }
+  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
   std::size_t payload_size() const {
     return step.size() + step.conditions.size() * sizeof(machine::kv_condition) +
            step.ops.size() * sizeof(machine::kv_op) + step.additions() * sizeof(machine::transaction_entry);

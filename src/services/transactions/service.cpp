@@ -17,15 +17,10 @@ wire::kv_stepped transaction_response(const committed_write& w) {
 
 void transaction_service::on_call(const admitted_call& c, wire::request& r) {
   visit_in(requests(), r, [&](wire::step_kv& x) {
-    // Tracing is often enabled without the application's knowledge, so it must not make writes fail during an upgrade.
-    if (k.level() < level_with::trace_states)
-      for (auto& e : x.step.entries) e.item.tracestate.clear();
-    auto call = c;
-    call.level = x.traits().level;
     std::size_t size = 0;
     for (const auto& op : x.step.ops) size += op.value.size();
     const auto guard = x.step.guard;
-    writes.submit(call, std::move(x.step), {transaction_response}, guard, size);
+    writes.submit(c, std::move(x.step), {transaction_response}, guard, size);
   });
 }
 

@@ -45,10 +45,6 @@ struct step_kv {
     for (const auto& a : appends) n += a.journal.size() + a.type.size() + a.message.size();
     return n + (delivery ? delivery->result.size() : 0);
   }
-  /// Earlier versions have committed the same conditions, and they failed, so only a new request needs the level.
-  bool requires_existence() const {
-    return std::ranges::count(conditions, kv_condition::exists, &kv_condition::revision) != 0;
-  }
   command_traits traits() const {
     const auto stores = [](const kv_op& op) { return op.what == kv_action::put || op.what == kv_action::add; };
     auto level = additions() != 0 || delivery ? level_with::cross_service_transactions : level_with::kv_steps;

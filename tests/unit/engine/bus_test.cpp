@@ -684,33 +684,6 @@ TEST_CASE("a cache is unverified while its node lacks a part of a shared stream,
   CHECK(w.run_until([&] { return w.told(id) == texts{"a:*"}; }, 6s));
 }
 
-TEST_CASE("an older member gets the shared stream by name, and its losses are repeated until it confirms them") {
-  engine::options o;
-  o.level = 6;
-  o.invalidation_ring = 1;
-  bus_world w(2, o);
-  w.use_up_streams(0);
-  std::vector<wire::invalidation> sent;
-  bool is_lost = true;
-  w.lose = [&](std::size_t, std::size_t, const wire::peer_message& m) {
-    const auto* all = get_if<wire::invalidations>(&m);
-    if (all != nullptr) sent.push_back(all->list.front());
-    // A real older member does not ask for the shared stream.
-    return holds_alternative<wire::invalidation_pull>(m) || (is_lost && all != nullptr);
-  };
-  w.drop(0, "k");
-  REQUIRE(is<wire::done>(w.ask(0, wire::invalidate_cache{"d", "k"})));
-  w.run(3s);
-  const auto repeats = [&] { return std::ranges::count(sent, "c", &wire::invalidation::cache); };
-  CHECK(sent.front().key == "k");
-  CHECK(repeats() >= 3);
-  is_lost = false;
-  w.run(2s);
-  sent.clear();
-  w.run(5s);
-  CHECK(sent.empty());
-}
-
 // ---- messages ------------------------------------------------------------------------------------------------------
 
 TEST_CASE("a channel and a body have their limits") {

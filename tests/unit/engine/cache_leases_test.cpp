@@ -165,15 +165,15 @@ TEST_CASE("a client cache is reset when it is cleared or has missed too much") {
   CHECK(expect<wire::cache_list>(w.ask(0, wire::list_caches{})).caches.empty());
 }
 
-TEST_CASE("cache polls are refused if they are invalid or the feature level is too low") {
+TEST_CASE("cache polls are refused if they are invalid, or the node runs only gossip") {
   leased_cluster w(1);
   CHECK(refusal(w.ask(0, wire::poll_cache{""})) == errc::bad_name);
   CHECK(refusal(w.ask(0, wire::poll_cache{"c", {}, 499ms})) == errc::bad_argument);
   CHECK(refusal(w.ask(0, wire::poll_cache{"c", std::vector<wire::cache_position>(65)})) == errc::bad_argument);
   engine::options o;
-  o.level = level_with::cache_leases - 1;
-  active_nodes released(1, o);
-  CHECK(refusal(released.ask(0, wire::poll_cache{"c"})) == errc::not_found);
+  o.gossip_only = true;
+  nodes gossip(1, o);
+  CHECK(refusal(gossip.ask(0, wire::poll_cache{"c"})) == errc::not_found);
 }
 
 TEST_CASE("a cluster that is forming is never reported as too old for cache leases") {
@@ -186,21 +186,6 @@ TEST_CASE("a cluster that is forming is never reported as too old for cache leas
   }));
   w.run(1s);
   for (const auto id : polls) REQUIRE(refusal(w.answers(id).list.at(0)) != errc::not_found);
-}
-
-TEST_CASE("a feature level is reported as too low only after a quorum has confirmed it") {
-  engine::options o;
-  o.level = level_with::cache_leases - 1;
-  active_nodes w(3, o);
-  w.kill(0);
-  w.exchange(0, newest_level);
-  w.restart(0);
-  REQUIRE(w.run_until_active());
-  const auto low = expect<failure>(w.ask(0, wire::poll_cache{"c"}));
-  CHECK(low.code == errc::not_found);
-  CHECK(low.first == level_with::cache_leases);
-  w.cut(0);
-  CHECK(refusal(w.ask(0, wire::poll_cache{"c"})) == errc::unavailable);
 }
 
 TEST_CASE("one poll renews the leases of all its caches when one of them changes") {

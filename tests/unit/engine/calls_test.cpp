@@ -6,6 +6,7 @@
 #include "services/jobs/protocol.hpp"
 #include "services/journals/journals.hpp"
 #include "services/journals/protocol.hpp"
+#include "services/kv/protocol.hpp"
 #include "services/locks/locks.hpp"
 #include "services/locks/protocol.hpp"
 #include "unit/engine/expect.hpp"
@@ -120,14 +121,46 @@ TEST_CASE("before the cluster is formed what reads the log here is refused at on
     if (holds_alternative<wire::leave_cluster>(r)) return;  // has a reason of its own
     // kernel::level_for_clients refuses these, because a gossip-only node must respond with not_found.
     const bool has_fallback = holds_alternative<wire::poll_cache>(r) || holds_alternative<wire::poll_caches>(r) ||
-                              holds_alternative<wire::client_open>(r) || holds_alternative<wire::set_delivery>(r) ||
-                              holds_alternative<wire::prune_instances>(r);
+                              holds_alternative<wire::client_open>(r);
     test::nodes w(3);
     REQUIRE(w[0].look().raft == nullptr);
     INFO(r.type().name());
     REQUIRE((refusal(w.ask(0, r, 20ms)) == errc::unavailable) ==
             (has_fallback || traits_of(r).needs >= wire::prerequisite::formed_cluster));
   });
+}
+
+TEST_CASE("a request waits for the base level unless it names a higher one") {
+  constexpr wire::operation usual = wire::get_kv::traits();
+  STATIC_REQUIRE(usual.level == base_level);
+  STATIC_REQUIRE(usual.from_level(first_level).level == base_level);
+  STATIC_REQUIRE(usual.from_level(base_level + 1).level == base_level + 1);
+}
+
+TEST_CASE("writes that wait for a new cluster keep their order") {
+  test::nodes w(3);
+  std::vector<engine::call_id> calls;
+  REQUIRE(w.run_until([&] {
+    calls.push_back(w.call(0, wire::set_kv{{"k", "v"}}, 30s));
+    return w.active(0);
+  }));
+  REQUIRE(w.run_until([&] { return std::ranges::all_of(calls, [&](auto id) { return w.answers(id).over; }); }));
+  std::vector<std::uint64_t> revisions;
+  for (const auto id : calls) revisions.push_back(test::expect<wire::kv_set>(w.take_answer(id)).revision);
+  CHECK(std::ranges::is_sorted(revisions));
+}
+
+TEST_CASE("until a cluster forms, calls time out with no_quorum, and a lock's caller keeps waiting") {
+  test::nodes w(3);
+  w.kill(1);
+  w.kill(2);
+  const auto lock = w.call(0, wire::acquire_lock{"l", "", {}, false, true}, 1s);
+  CHECK(refusal(w.ask(0, wire::append_journal{"j", "", {{"t", "m"}}}, 1s)) == errc::no_quorum);
+  CHECK(refusal(w.ask(0, wire::get_kv{"k"}, 1s)) == errc::no_quorum);
+  w.restart(1);
+  w.restart(2);
+  REQUIRE(w.run_until([&] { return !w.answers(lock).list.empty(); }));
+  CHECK(test::is<wire::lock_granted>(w.answers(lock).list.front()));
 }
 
 TEST_CASE("a node that stops takes only what ends or looks") {

@@ -57,22 +57,6 @@ TEST_CASE("clients: a poll reads entries from the disk, and no node delivers kno
   CHECK(second.deliveries == first.deliveries);
 }
 
-TEST_CASE("clients: an open fails with not_found until the last node supports sessions") {
-  engine::options o;
-  o.level = level_with::client_sessions - 1;
-  active_nodes w(3, o);
-  for (std::size_t i = 0; i < w.size(); ++i) {
-    CHECK(refusal(w.ask(0, client_session::opening())) == errc::not_found);
-    wire::request put = wire::set_kv{{"k", "v"}};
-    put.client = {session_epoch(1), {}, request_seq(1)};
-    CHECK(refusal(w.ask(0, put)) == errc::unavailable);
-    w.exchange(i, level_with::client_sessions);
-    REQUIRE(w.run_until_active());
-    w.run(10s);
-  }
-  CHECK(is<wire::client_opened>(w.ask(0, client_session::opening())));
-}
-
 TEST_CASE("clients: renewals write nothing to the log, and keep a lock across a leader change") {
   active_nodes w(3);
   client_session c(w);

@@ -19,11 +19,6 @@ wire::add_job in_berlin(const std::string& id = "j") {
 engine::zones_in berlin_alone() {
   return {std::make_shared<const calendar::zone_set>(calendar::set_of({calendar::berlin()}))};
 }
-engine::options of_level(feature_level l) {
-  engine::options o;
-  o.level = l;
-  return o;
-}
 
 }  // namespace
 
@@ -53,26 +48,4 @@ TEST_CASE("a job waits for zones that are not read yet, and not for ever") {
   REQUIRE(w.answers(patient).list.size() == 1);
   CHECK(is<wire::job_added>(w.answers(patient).list.front()));
   CHECK(jobs_in(*w[0].look().machine).all().size() == 1);
-}
-
-TEST_CASE("while a node does not know of zones there are none") {
-  active_nodes w(3, of_level(1));
-  for (std::size_t i = 0; i < 3; ++i) w.tell(i, berlin_alone());
-  w.settle();
-  CHECK(reason(w.ask(0, in_berlin())) ==
-        "this node's version of coterie does not support the operation: upgrade the node");
-  w.exchange(0, 2);
-  w.exchange(1, 2);
-  REQUIRE(w.run_until_active());
-  for (std::size_t i = 0; i < 3; ++i) w.tell(i, berlin_alone());
-  w.run(3s);
-  const auto refused = w.ask(0, in_berlin());
-  CHECK(refusal(refused) == errc::unavailable);
-  CHECK(reason(refused) ==
-        "this operation is unavailable until all nodes run a version that supports it: upgrade c, or see coterie "
-        "cluster level");
-  w.exchange(2, 2);
-  w.tell(2, berlin_alone());
-  REQUIRE(w.run_until_active());
-  CHECK(is<wire::job_added>(w.ask(0, in_berlin())));
 }

@@ -128,19 +128,6 @@ TEST_CASE("a leader with a lasting backlog defers forwarded batches, and each is
   CHECK(entries_at(w, follower) == 5'000 + 2 * batch_size);
 }
 
-TEST_CASE("below level 5 a drop that times out halfway is indeterminate, and is completed", "[overload][queues]") {
-  engine::options o;
-  o.level = level_with::queues;
-  active_nodes w(1, o);
-  expect<wire::appended>(w.ask(0, keyed_batch(0, 10'000)));
-  expect<wire::appended>(w.ask(0, keyed_batch(1, 1)));
-  const auto drop = w.call(0, wire::drop_queue{"bulk"}, 20ms);
-  w.pass(100ms);
-  REQUIRE(w.run_until([&] { return w.answers(drop).over; }));
-  CHECK(refusal(w.take_answer(drop)) == errc::indeterminate);
-  CHECK(w.run_until([&] { return entries_at(w, 0) == 0; }));
-}
-
 TEST_CASE("a queue warns of its key quota and of its group limit before its length", "[overload][queues]") {
   engine::options o;
   o.limits.queue_keys = 100;

@@ -102,14 +102,19 @@ engine::options small_pages() {
 }  // namespace
 
 TEST_CASE("a restored token without a lifetime counts it from the restore") {
-  engine::options older;
-  older.level = level_with::token_lifetimes - 1;
-  snapshot_world w(1, older);
+  snapshot_world w(1);
   expect<wire::done>(w.ask(0, wire::add_token{{"shop", std::string(64, 'a'), {}, {}, w.now().wall + 1h}}));
   wire::snapshot_page head;
-  const auto items = w.read_all(0, false, head);
-  next_cluster restored(items, head, w.now().wall);
-  CHECK(expect<wire::token_list>(restored.ask(0, wire::list_tokens{})).tokens.at(0).added == w.now().wall);
+  auto items = w.read_all(0, false, head);
+  for (auto& [key, value] : items) {  // This makes it a snapshot from before tokens had lifetimes.
+    auto record = wire::decode_record(key, value).value();
+    if (auto* token = get_if<machine::token_record>(&record)) token->added = {};
+    if (auto* globals = get_if<machine::global_record>(&record)) globals->level = level_with::token_lifetimes - 1;
+    const auto encoded = wire::encode(record);
+    value.assign(encoded.view().begin(), encoded.view().end());
+  }
+  next_cluster restored(items, head, w.now().wall + 1min);
+  CHECK(expect<wire::token_list>(restored.ask(0, wire::list_tokens{})).tokens.at(0).added == w.now().wall + 1min);
 }
 
 TEST_CASE("a snapshot is one state, whatever is written while it is read") {

@@ -48,16 +48,6 @@ TEST_CASE("a token is announced for a third of its lifetime around its expiry, a
   CHECK(w.metrics().empty());
 }
 
-TEST_CASE("a token whose lifetime is unknown is announced for 30 days") {
-  engine::options older;
-  older.level = level_with::token_lifetimes - 1;
-  expiry_world w(1, older);
-  w.add("shop", days(40));
-  CHECK(w.announced(days(9)).empty());
-  CHECK_THAT(w.announced(days(11)), ContainsSubstring("shop"));
-  CHECK(w.metrics().at(0).added == wall_time());
-}
-
 TEST_CASE("expired tokens do not count towards the warning about the limit") {
   engine::options few;
   few.limits.tokens = 2;

@@ -122,7 +122,7 @@ TEST_CASE("nothing is claimed long before its time, and nothing at all before th
   const auto c = old.open_with_runner(1);
   old.duty(
       schedule_job{"j", {.runner = "r", .when = calendar::interval_schedule{10s, {}}, .params = {}}, false, {}, {}});
-  old.do_duties();
+  old.do_old_duties();
   f.scheduled = *old.job("j").next;
   f.next = f.scheduled + 10s;
   f.owner = c.epoch;

@@ -1,5 +1,4 @@
-// Jobs: schedules, owners, fires, outcomes (docs/services/jobs.md).
-#include "base/hash.hpp"
+// Jobs: schedules, fires and outcomes (docs/services/jobs.md).
 #include "catch.hpp"
 #include "world.hpp"
 
@@ -7,6 +6,10 @@ using namespace coterie;
 using namespace coterie::machine;
 
 namespace {
+
+struct job_world : world {
+  explicit job_world(limits l = {}) : world(l) { duty(raise_level{base_level}); }
+};
 
 job_config every(milliseconds d, std::string runner = "r") {
   return {.runner = std::move(runner), .when = calendar::interval_schedule{d, {}}, .params = {}};
@@ -22,7 +25,7 @@ finish_run success(const job_run_record& run) { return {run.job, run.fence, outc
 }  // namespace
 
 TEST_CASE("schedule: identical config is a no-op, from several nodes at once, and keep is the default") {
-  world w;
+  job_world w;
   const auto first = w.duty(add("j", every(10s)));
   CHECK(first.value == 1);
   CHECK(first.value2 == 1);
@@ -37,7 +40,7 @@ TEST_CASE("schedule: identical config is a no-op, from several nodes at once, an
 }
 
 TEST_CASE("schedule: replace raises the version and computes the next time anew") {
-  world w;
+  job_world w;
   w.duty(add("j", every(10s)));
   w.pass(3s);
   const auto a = w.duty(add("j", every(20s), true));
@@ -47,8 +50,9 @@ TEST_CASE("schedule: replace raises the version and computes the next time anew"
 }
 
 TEST_CASE("schedule: interval times lie on a grid without drift, whatever the leader's delays") {
-  world w;
-  w.open_with_runner(1);
+  job_world w;
+  auto a = w.open_with_runner(1);
+  REQUIRE(w.ask(a, set_places{20, {}}).ok());
   const auto start = w.now;
   auto config = every(10s);
   config.on_overlap = overlap_policy::allow;
@@ -62,7 +66,7 @@ TEST_CASE("schedule: interval times lie on a grid without drift, whatever the le
 }
 
 TEST_CASE("schedule: bad arguments are refused before anything changes") {
-  world w;
+  job_world w;
   CHECK(w.duty(add("", every(1s))).code == errc::bad_name);
   CHECK(w.duty(add("j", every(1s, ""))).code == errc::bad_name);
   CHECK(w.duty(add("j", every(99ms))).code == errc::bad_argument);
@@ -76,14 +80,14 @@ TEST_CASE("schedule: bad arguments are refused before anything changes") {
 TEST_CASE("schedule: jobs are limited") {
   limits l;
   l.jobs = 1;
-  world w(l);
+  job_world w(l);
   CHECK(w.duty(add("a", every(1s))).ok());
   CHECK(w.duty(add("b", every(1s))).code == errc::limit);
   CHECK(w.duty(add("a", every(2s), true)).ok());
 }
 
 TEST_CASE("schedule: once fires once, also when it says now") {
-  world w;
+  job_world w;
   w.open_with_runner(1);
   w.duty(add("now", {.runner = "r", .when = calendar::once_schedule{}, .params = {}}));
   w.duty(add("then", {.runner = "r", .when = calendar::once_schedule{w.now + 5s}, .params = {}}));
@@ -102,7 +106,7 @@ TEST_CASE("schedule: once fires once, also when it says now") {
 }
 
 TEST_CASE("unschedule removes the job and its history everywhere") {
-  world w;
+  job_world w;
   auto c = w.open_with_runner(1);
   w.duty(add("j", every(10s)));
   w.duty(add("k", every(10s)));
@@ -118,71 +122,21 @@ TEST_CASE("unschedule removes the job and its history everywhere") {
   CHECK(w.expire(c).ok());
 }
 
-TEST_CASE("owner: the rendezvous-first active session that has the runner") {
-  world w;
-  auto a = w.open_with_runner(1), b = w.open_with_runner(2);
-  w.open(3);  // has no runner
-  for (int i = 0; i < 50; ++i) w.duty(add(fmt::format("j{}", i), every(1h)));
-  w.do_duties(7);
-  int on_a = 0;
-  for (const auto& [id, job] : jobs_in(w.m).all()) {
-    const bool a_first = rendezvous_weight(id, node(1)) > rendezvous_weight(id, node(2));
-    CHECK(job.owner == (a_first ? a.epoch : b.epoch));
-    on_a += job.owner == a.epoch;
-  }
-  CHECK(on_a > 10);
-  CHECK(on_a < 40);
-  CHECK(w.duties(w.now, 10).empty());
-}
-
-TEST_CASE("owner: moves on expiry, close, stop, passivation, loss of the runner, removal, and a newer session") {
-  const auto moves = [](auto how) {
-    world w;
-    auto a = w.open_with_runner(1);
-    w.duty(add("j", every(1h)));
-    w.do_duties();
-    REQUIRE(w.job("j").owner == a.epoch);
-    auto b = w.open_with_runner(2);
-    how(w, a);
-    CHECK(w.job("j").owner == session_epoch{});
-    w.do_duties();
-    CHECK(w.job("j").owner == b.epoch);
-  };
-  moves([](world& w, client& a) { w.expire(a); });
-  moves([](world& w, client& a) { w.ask(a, close_session{a.epoch}); });
-  moves([](world& w, client& a) { w.ask(a, set_activity{true, true}); });
-  moves([](world& w, client& a) { w.ask(a, set_activity{false, false}); });
-  moves([](world& w, client& a) { w.ask(a, unregister_runner{"r"}); });
-  moves([](world& w, client&) { w.duty(remove_member{node(1)}); });
-  moves([](world& w, client&) { w.open(1); });
-}
-
-TEST_CASE("owner: an assignment to a session that may not own the job is void") {
-  world w;
-  auto a = w.open_with_runner(1), b = w.open_with_runner(2), c = w.open(3);
-  w.duty(add("j", every(1h)));
-  CHECK(w.duty(assign_job{"j", 1, c.epoch}).code == errc::not_owner);
-  CHECK(w.duty(assign_job{"j", 2, a.epoch}).code == errc::not_owner);
-  CHECK(w.duty(assign_job{"j", 1, a.epoch}).ok());
-  CHECK(w.duty(assign_job{"j", 1, b.epoch}).code == errc::not_owner);  // it has one
-  CHECK(w.job("j").owner == a.epoch);
-}
-
 TEST_CASE("claim: each tuple is claimed at most once, whatever is proposed twice") {
-  world w;
+  job_world w;
   w.open_with_runner(1);
   auto config = every(10s);
   config.on_overlap = overlap_policy::allow;
   w.duty(add("j", config));
   w.pass(10s);
   const auto due = w.duties(w.now, 10);
-  REQUIRE(due.size() == 2);  // assign, fire
+  REQUIRE(due.size() == 1);
   for (int i = 0; i < 3; ++i)
     for (const auto& b : due) w.duty(b);
   CHECK(w.job("j").running.size() == 1);
   CHECK(w.history().size() == 1);
   CHECK(w.job("j").next == w.now + 10s);
-  auto fire = get<fire_job>(due[1]);
+  auto fire = get<fire_job>(due[0]);
   fire.scheduled += 5s;  // in the future
   CHECK_FALSE(w.duty(fire).ok());
   w.pass(20s);
@@ -195,7 +149,7 @@ TEST_CASE("claim: each tuple is claimed at most once, whatever is proposed twice
 }
 
 TEST_CASE("claim: it carries what the runner needs, and its fence is the entry's") {
-  world w;
+  job_world w;
   auto a = w.open_with_runner(1);
   auto config = every(10s);
   config.params["n"] = job_param(std::int64_t{7});
@@ -215,8 +169,8 @@ TEST_CASE("claim: it carries what the runner needs, and its fence is the entry's
   CHECK(claimed[0].run.coalesced == 0);
 }
 
-TEST_CASE("a passive owner's claim is void: no run starts on a passive node") {
-  world w;
+TEST_CASE("a passive node's claim is void: no run starts on a passive node") {
+  job_world w;
   auto a = w.open_with_runner(1);
   w.duty(add("j", every(10s)));
   w.do_duties();
@@ -231,7 +185,7 @@ TEST_CASE("a passive owner's claim is void: no run starts on a passive node") {
 }
 
 TEST_CASE("finish: once, by the session that was claimed, message cut at 255 bytes") {
-  world w;
+  job_world w;
   auto a = w.open_with_runner(1), b = w.open(2);
   w.duty(add("j", every(10s)));
   w.pass(10s);
@@ -254,7 +208,7 @@ TEST_CASE("finish: once, by the session that was claimed, message cut at 255 byt
 }
 
 TEST_CASE("no runner: unavailable is recorded once a fire, nothing is replayed when one appears") {
-  world w;
+  job_world w;
   w.duty(add("j", every(10s)));
   for (int i = 0; i < 3; ++i) {
     w.pass(10s);
@@ -272,7 +226,7 @@ TEST_CASE("no runner: unavailable is recorded once a fire, nothing is replayed w
 }
 
 TEST_CASE("an outage: nothing is claimed for a session before it renews") {
-  world w;
+  job_world w;
   const auto a = w.open_with_runner(1);
   w.duty(add("j", every(10s)));
   w.do_duties();
@@ -287,20 +241,17 @@ TEST_CASE("an outage: nothing is claimed for a session before it renews") {
   REQUIRE(w.duties(o, 10).size() == 1);
   CHECK(get<fire_job>(w.duties(o, 10)[0]).owner == a.epoch);
 
-  // Another node gets the job when the silent one is over.
+  // Another node gets the run while the first is silent.
   heard.clear();
   const auto b = w.open_with_runner(2);
   heard[b.epoch] = o.steady + 1s;
-  CHECK(w.duties(o, 10).empty());
-  w.expire(a);
   const auto due = w.duties(o, 10);
-  REQUIRE(due.size() == 2);
-  CHECK(get<assign_job>(due[0]).owner == b.epoch);
-  CHECK(get<fire_job>(due[1]).owner == b.epoch);
+  REQUIRE(due.size() == 1);
+  CHECK(get<fire_job>(due[0]).owner == b.epoch);
 }
 
 TEST_CASE("an outage: a due time waits for a host that is about to register its runners") {
-  world w;
+  job_world w;
   w.duty(add("j", every(10s)));
   w.pass(15s);
   outlook o(w.now);
@@ -311,8 +262,8 @@ TEST_CASE("an outage: a due time waits for a host that is about to register its 
   CHECK(get<fire_job>(w.duties(o, 10)[0]).what == outcome::unavailable);
   const auto a = w.open_with_runner(1);
   const auto due = w.duties(o, 10);
-  REQUIRE(due.size() == 2);
-  CHECK(get<fire_job>(due[1]).owner == a.epoch);
+  REQUIRE(due.size() == 1);
+  CHECK(get<fire_job>(due[0]).owner == a.epoch);
   // Who has it is silent: that may be over, or run it.
   const std::map<session_epoch, instant> nobody;
   o.heard = &nobody;
@@ -320,8 +271,7 @@ TEST_CASE("an outage: a due time waits for a host that is about to register its 
 }
 
 TEST_CASE("an outage: of the times without a runner only those are given up that waited long enough") {
-  world w;
-  w.duty(raise_level{2});
+  job_world w;
   w.duty(add("j", every(10s)));
   w.pass(65s);
   outlook o(w.now);
@@ -344,8 +294,8 @@ TEST_CASE("an outage: of the times without a runner only those are given up that
   CHECK(w.job("j").next == w.now - 25s);
 }
 
-TEST_CASE("a node that is avoided gets no runs, and its jobs go to others") {
-  world w;
+TEST_CASE("a node that is avoided gets no runs") {
+  job_world w;
   w.open_with_runner(1);
   w.duty(add("j", every(10s)));
   w.do_duties();
@@ -357,31 +307,27 @@ TEST_CASE("a node that is avoided gets no runs, and its jobs go to others") {
     for (const auto& d : due) w.duty(d);
     return due.size();
   };
-  CHECK(turn() == 1);
-  CHECK(w.job("j").owner == session_epoch{});
   o.given_up = wall_time::min();
   CHECK(turn() == 0);
   const auto b = w.open_with_runner(2);
-  CHECK(turn() == 2);
+  CHECK(turn() == 1);
   REQUIRE(w.job("j").running.size() == 1);
   CHECK(w.job("j").running[0].session == b.epoch);
 }
 
 TEST_CASE("an outage: a run of a silent node skips nothing before it is known to be over") {
-  world w;
+  job_world w;
   const auto a = w.open_with_runner(1);
   w.duty(add("j", every(10s)));
   w.pass(10s);
   w.do_duties();
   const auto b = w.open_with_runner(2);
-  w.open(1);  // again, without the runner: its job is free, its run may go on
+  w.open(1);  // again, without the runner: its run may go on
   std::map<session_epoch, instant> heard;
   heard[b.epoch] = instant::max();
   outlook o(w.now + 10s);
   o.heard = &heard;
   w.pass(10s);
-  for (const auto& d : w.duties(o, 10)) w.duty(d);
-  CHECK(w.job("j").owner == b.epoch);
   CHECK(w.duties(o, 10).empty());
   CHECK(w.history().size() == 1);
   w.expire(a);
@@ -390,8 +336,8 @@ TEST_CASE("an outage: a run of a silent node skips nothing before it is known to
   CHECK(w.history()[1].session == b.epoch);
 }
 
-TEST_CASE("duties of many owners come oldest first, and in parts") {
-  world w;
+TEST_CASE("due times come oldest first, and in parts") {
+  job_world w;
   for (int n = 1; n <= 3; ++n) w.open_with_runner(static_cast<std::uint64_t>(n));
   for (int i = 0; i < 30; ++i) {
     w.duty(add(fmt::format("j{}", i), every(10s)));
@@ -416,7 +362,7 @@ TEST_CASE("duties of many owners come oldest first, and in parts") {
 }
 
 TEST_CASE("overlap: skip records the fire in the entry that would have claimed it") {
-  world w;
+  job_world w;
   auto a = w.open_with_runner(1);
   w.duty(add("j", every(10s)));
   w.pass(10s);
@@ -436,7 +382,7 @@ TEST_CASE("overlap: skip records the fire in the entry that would have claimed i
 TEST_CASE("overlap: allow starts the next run before the last one finished, up to a limit") {
   limits l;
   l.running_per_job = 2;
-  world w(l);
+  job_world w(l);
   w.open_with_runner(1);
   auto config = every(10s);
   config.on_overlap = overlap_policy::allow;
@@ -449,32 +395,26 @@ TEST_CASE("overlap: allow starts the next run before the last one finished, up t
   CHECK(w.history().at(2).what == outcome::skipped);
 }
 
-TEST_CASE("owner crash: the claim is lost by expiry alone, aborted by a clean close") {
-  for (const bool clean : {false, true}) {
-    world w;
-    auto a = w.open_with_runner(1);
-    w.duty(add("j", every(10s)));
-    w.pass(10s);
-    w.do_duties();
-    const auto run = w.job("j").running.at(0);
-    w.pass(9s);
-    w.do_duties();
-    CHECK_FALSE(w.history().at(0).what);
-    if (clean)
-      w.ask(a, close_session{a.epoch});
-    else
-      w.expire(a);
-    CHECK(w.seen<run_finished>().size() == 1);
-    CHECK(w.history().at(0).what == (clean ? outcome::aborted : outcome::lost));
-    CHECK(w.job("j").running.empty());
-    CHECK(w.job("j").owed.empty());
-    CHECK(w.ask(a, success(run)).code == errc::indeterminate);
-  }
+TEST_CASE("a crashed node's run is lost when its session expires, and not before") {
+  job_world w;
+  auto a = w.open_with_runner(1);
+  w.duty(add("j", every(10s)));
+  w.pass(10s);
+  w.do_duties();
+  const auto run = w.job("j").running.at(0);
+  w.pass(9s);
+  w.do_duties();
+  CHECK_FALSE(w.history().at(0).what);
+  w.expire(a);
+  CHECK(w.seen<run_finished>().size() == 1);
+  CHECK(w.history().at(0).what == outcome::lost);
+  CHECK(w.job("j").running.empty());
+  CHECK(w.job("j").owed.empty());
+  CHECK(w.ask(a, success(run)).code == errc::indeterminate);
 }
 
-TEST_CASE("from level 2 on a run whose session was closed is lost like one whose session expired") {
-  world w;
-  w.duty(raise_level{2});
+TEST_CASE("a run whose session was closed is lost like one whose session expired") {
+  job_world w;
   auto a = w.open_with_runner(1);
   auto config = every(1h);
   config.rerun_if_lost = true;
@@ -492,9 +432,7 @@ TEST_CASE("from level 2 on a run whose session was closed is lost like one whose
 
 TEST_CASE("a run that never began goes to another node, whatever the job says of lost ones") {
   const bool at_the_end = GENERATE(false, true);
-  const bool old = GENERATE(false, true);
-  world w;
-  if (!old) w.duty(raise_level{2});
+  job_world w;
   auto a = w.open_with_runner(1);
   w.duty(add("begun", every(1h)));
   w.duty(add("waits", every(1h)));
@@ -504,11 +442,6 @@ TEST_CASE("a run that never began goes to another node, whatever the job says of
   const close_session close{a.epoch, std::vector{w.job("begun").running.at(0).fence}};
   const finish_run back{"waits", waits.fence, outcome::unavailable, "the node is stopping", w.now, {}};
   const auto done = at_the_end ? w.duty(close) : w.ask(a, back);
-  if (old) {
-    CHECK(done.code == errc::unavailable);
-    CHECK(w.job("waits").running.size() == 1);
-    return;
-  }
   CHECK(done.ok());
   CHECK(w.job("waits").last_outcome == outcome::unavailable);
   w.ask(a, set_activity{false, true});
@@ -525,8 +458,7 @@ TEST_CASE("a run that never began goes to another node, whatever the job says of
 }
 
 TEST_CASE("a run that was handed back and comes too late goes by the misfire policy") {
-  world w;
-  w.duty(raise_level{2});
+  job_world w;
   auto a = w.open_with_runner(1);
   auto config = every(1h);
   config.on_misfire = misfire_policy::skip;
@@ -548,44 +480,10 @@ TEST_CASE("a run that was handed back and comes too late goes by the misfire pol
   CHECK(w.job("runs").running.size() == 1);
 }
 
-TEST_CASE("the jobs of a node that is gone move in parts") {
-  world w;
-  w.duty(raise_level{2});
-  auto a = w.open_with_runner(1);
-  for (int i = 0; i < 50; ++i) w.duty(add(fmt::format("j{}", i), every(1h)));
-  w.do_duties();
-  auto b = w.open_with_runner(2);
-  const auto of = [&](session_epoch e) {
-    return std::count_if(jobs_in(w.m).all().begin(), jobs_in(w.m).all().end(),
-                         [&](const auto& j) { return j.second.owner == e; });
-  };
-  w.expire(a);
-  CHECK(w.seen<job_assigned>().empty());
-  w.pass(1h);
-  // They are due as well.
-  const auto part = w.duties(w.now, 10);
-  CHECK(part.size() == 10);
-  for (const auto& d : part) CHECK(w.duty(d).ok());
-  CHECK(of(b.epoch) == 5);
-  // What is stored says as much.
-  coterie::machine::machine again;
-  again.restore(w.disk.in_memory_part());
-  CHECK(again.duties(w.now, 1'000).commands.size() == w.duties(w.now, 1'000).size());
-  w.do_duties();
-  CHECK(of(b.epoch) == 50);
-  w.ask(b, unregister_runner{"r"});
-  CHECK(of(b.epoch) == 50);
-  CHECK(get<assign_job>(w.duties(w.now, 1).at(0)).owner == session_epoch{});
-  w.ask(b, register_runner{"r"});
-  CHECK(w.duties(w.now, 1).empty());
-  w.ask(b, unregister_runner{"r"});
-  w.do_duties();
-  CHECK(of({}) == 50);
-}
-
 TEST_CASE("a node gets as many runs as it can have, the others wait for it") {
-  world w;
+  job_world w;
   auto a = w.open_with_runner(1);
+  REQUIRE(w.ask(a, set_places{1, {"r"}}).ok());
   auto config = every(1h);
   config.on_misfire = misfire_policy::skip;
   for (int i = 0; i < 1'010; ++i) w.duty(add(fmt::format("j{}", i), config));
@@ -596,7 +494,6 @@ TEST_CASE("a node gets as many runs as it can have, the others wait for it") {
   outlook o(w.now + 1min);
   o.settled = w.now - 1ms;
   CHECK(w.m.duties(o, 100).commands.empty());
-  CHECK_FALSE(w.m.duties(o, 100).all);
   const auto run = std::find_if(jobs_in(w.m).all().begin(), jobs_in(w.m).all().end(),
                                 [](const auto& j) { return !j.second.running.empty(); });
   w.ask(a, success(run->second.running[0]));
@@ -606,8 +503,9 @@ TEST_CASE("a node gets as many runs as it can have, the others wait for it") {
 }
 
 TEST_CASE("a list that is full says that more is due") {
-  world w;
-  w.open_with_runner(1);
+  job_world w;
+  auto a = w.open_with_runner(1);
+  REQUIRE(w.ask(a, set_places{20, {}}).ok());
   for (int i = 0; i < 20; ++i) w.duty(add(fmt::format("j{}", i), every(1h)));
   w.do_duties();
   w.pass(1h);
@@ -620,7 +518,7 @@ TEST_CASE("a list that is full says that more is due") {
 }
 
 TEST_CASE("rerun_if_lost: next attempt, same scheduled time, larger fence, only after the expiry") {
-  world w;
+  job_world w;
   auto a = w.open_with_runner(1);
   auto config = every(1h);
   config.rerun_if_lost = true;
@@ -651,7 +549,7 @@ TEST_CASE("rerun_if_lost: next attempt, same scheduled time, larger fence, only 
 TEST_CASE("rerun_if_lost: waits for a node that has the runner; attempts are limited") {
   limits l;
   l.attempts = 3;
-  world w(l);
+  job_world w(l);
   auto config = every(1h);
   config.rerun_if_lost = true;
   auto a = w.open_with_runner(1);
@@ -671,7 +569,7 @@ TEST_CASE("rerun_if_lost: waits for a node that has the runner; attempts are lim
 }
 
 TEST_CASE("replace: a running old version finishes, and overlap still sees it") {
-  world w;
+  job_world w;
   auto a = w.open_with_runner(1);
   w.duty(add("j", every(10s)));
   w.pass(10s);
@@ -687,33 +585,31 @@ TEST_CASE("replace: a running old version finishes, and overlap still sees it") 
 }
 
 TEST_CASE("replace: fires of the old version up to the stamp are claimed in the same entry, once") {
-  for (const bool assigned : {true, false}) {
-    world w;
-    auto a = w.open_with_runner(1);
-    auto config = every(100ms);
-    config.on_overlap = overlap_policy::allow;
-    w.duty(add("j", config));
-    if (assigned) w.do_duties();
-    w.pass(350ms);
-    const auto raced = w.duties(w.now, 10);
-    CHECK(w.duty(add("j", every(1h), true)).value == 2);
-    CHECK(w.seen<run_claimed>().size() == 3);
-    CHECK(w.job("j").running.size() == 3);
-    CHECK(w.job("j").next == w.now + 1h);
-    CHECK(w.job("j").owner == a.epoch);
-    std::set<std::uint64_t> fences;
-    for (const auto& run : w.job("j").running) {
-      CHECK(run.version == 1);
-      fences.insert(run.fence);
-    }
-    CHECK(fences.size() == 3);
-    for (const auto& d : raced) w.duty(d);  // the leader's own fires, proposed before: void now
-    CHECK(w.history().size() == 3);
+  job_world w;
+  w.open_with_runner(1);
+  auto config = every(100ms);
+  config.on_overlap = overlap_policy::allow;
+  w.duty(add("j", config));
+  w.pass(350ms);
+  const auto raced = w.duties(w.now, 10);
+  config.when = every(1h).when;
+  CHECK(w.duty(add("j", config, true)).value == 2);
+  CHECK(w.job("j").owed.size() == 3);
+  CHECK(w.job("j").next == w.now + 1h);
+  w.do_duties();
+  CHECK(w.job("j").running.size() == 3);
+  std::set<std::uint64_t> fences;
+  for (const auto& run : w.job("j").running) {
+    CHECK(run.version == 1);
+    fences.insert(run.fence);
   }
+  CHECK(fences.size() == 3);
+  for (const auto& d : raced) w.duty(d);  // the leader's own fires, proposed before: void now
+  CHECK(w.history().size() == 3);
 }
 
 TEST_CASE("replace: what the leader did not see moving is not lost: nothing changes, the caller repeats") {
-  world w;
+  job_world w;
   w.open_with_runner(1);
   w.duty(add("j", every(10s)));
   w.do_duties();
@@ -725,16 +621,18 @@ TEST_CASE("replace: what the leader did not see moving is not lost: nothing chan
   CHECK(w.m.apply(++w.index, w.term, replace).result.code == errc::unavailable);
   CHECK(w.m.digest() == before);
   CHECK(w.duty(add("j", every(1h), true)).ok());
+  w.do_duties();
   CHECK(w.job("j").running.size() == 1);
 }
 
 TEST_CASE("replace: missed fires of the old version go by its misfire policy") {
-  world w;
+  job_world w;
   w.open_with_runner(1);
   w.duty(add("j", every(10s)));
   w.do_duties();
   w.pass(65s);
   w.duty(add("j", every(1h), true));
+  w.do_duties();
   REQUIRE(w.history().size() == 1);
   CHECK(w.history()[0].coalesced == 6);
   CHECK(w.history()[0].scheduled == w.now - 5s);
@@ -742,8 +640,7 @@ TEST_CASE("replace: missed fires of the old version go by its misfire policy") {
 
 TEST_CASE("replace: what the old version owes waits for a node that can run it") {
   const bool silent = GENERATE(false, true);
-  world w;
-  w.duty(raise_level{2});
+  job_world w;
   if (silent) w.open_with_runner(1);
   w.duty(add("j", every(10s)));
   w.do_duties();
@@ -759,11 +656,6 @@ TEST_CASE("replace: what the old version owes waits for a node that can run it")
   const auto b = w.open_with_runner(2);
   std::map<session_epoch, instant> heard{{b.epoch, instant::max()}};
   o.heard = &heard;
-  if (silent) {
-    CHECK(w.duties(o, 10).empty());
-    for (const auto& [epoch, s] : std::map(w.m.sessions()))
-      if (epoch != b.epoch) w.duty(expire_session{epoch, w.term});
-  }
   for (int i = 0; i < 2; ++i)
     for (const auto& d : w.duties(o, 10)) w.duty(d);
   REQUIRE(w.job("j").running.size() == 1);
@@ -779,8 +671,7 @@ TEST_CASE("replace: what the old version owes waits for a node that can run it")
 TEST_CASE("replace: of more times than can wait for a node the rest is recorded") {
   limits l;
   l.running_per_job = 2;
-  world w(l);
-  w.duty(raise_level{2});
+  job_world w(l);
   auto config = every(10s);
   config.on_misfire = misfire_policy::fire_all;
   w.duty(add("j", config));
@@ -798,21 +689,20 @@ TEST_CASE("replace: of more times than can wait for a node the rest is recorded"
 }
 
 TEST_CASE("replace: another runner moves the job to who has it") {
-  world w;
-  auto a = w.open_with_runner(1, "r");
-  auto b = w.open_with_runner(2, "s");
+  job_world w;
+  const auto a = w.open_with_runner(1, "r"), b = w.open_with_runner(2, "s");
   w.duty(add("j", every(10s, "r")));
-  w.do_duties();
-  CHECK(w.job("j").owner == a.epoch);
+  CHECK(runs_at(w.m, w.job("j")) == a.epoch);
   w.duty(add("j", every(10s, "s"), true));
+  w.pass(10s);
   w.do_duties();
-  CHECK(w.job("j").owner == b.epoch);
+  CHECK(w.job("j").running.at(0).session == b.epoch);
 }
 
 TEST_CASE("history keeps the newest lines, also when an old run outlives its own") {
   limits l;
   l.history_per_job = 3;
-  world w(l);
+  job_world w(l);
   auto a = w.open_with_runner(1);
   w.duty(add("j", every(10s)));
   w.pass(10s);
@@ -832,7 +722,7 @@ TEST_CASE("history keeps the newest lines, also when an old run outlives its own
 }
 
 TEST_CASE("clock: a backward step never un-claims and repeats nothing") {
-  world w;
+  job_world w;
   w.open_with_runner(1);
   auto config = every(10s);
   config.on_overlap = overlap_policy::allow;
@@ -847,8 +737,8 @@ TEST_CASE("clock: a backward step never un-claims and repeats nothing") {
   CHECK(*w.job("j").next > w.m.globals().last_stamp);  // a new job of that name does not take old times again
 }
 
-TEST_CASE("the soonest jobs of all owners come first, in one order") {
-  world w;
+TEST_CASE("the soonest jobs come first") {
+  job_world w;
   const auto ids = [&](std::size_t max) {
     std::string r;
     for (const auto* j : jobs_in(w.m).soonest(max)) r += j->id;
@@ -859,4 +749,85 @@ TEST_CASE("the soonest jobs of all owners come first, in one order") {
     w.duty(add(id, every(period)));
   CHECK(ids(9) == "dbeca");
   CHECK(ids(2) == "db");
+}
+
+// ---- logs from below level 4, when jobs had owners -----------------------------------------------------------------
+
+TEST_CASE("owner: at level 1, a session loses its jobs as soon as it may no longer run them") {
+  const auto moves = [](auto how) {
+    world w;
+    auto a = w.open_with_runner(1);
+    w.duty(add("j", every(1h)));
+    REQUIRE(w.duty(assign_job{"j", 1, a.epoch}).ok());
+    const auto b = w.open_with_runner(2);
+    how(w, a);
+    CHECK(w.job("j").owner == session_epoch{});
+    CHECK(w.duty(assign_job{"j", 1, b.epoch}).ok());
+  };
+  moves([](world& w, client& a) { w.expire(a); });
+  moves([](world& w, client& a) { w.ask(a, close_session{a.epoch}); });
+  moves([](world& w, client& a) { w.ask(a, set_activity{true, true}); });
+  moves([](world& w, client& a) { w.ask(a, set_activity{false, false}); });
+  moves([](world& w, client& a) { w.ask(a, unregister_runner{"r"}); });
+  moves([](world& w, client&) { w.duty(remove_member{node(1)}); });
+  moves([](world& w, client&) { w.open(1); });
+}
+
+TEST_CASE("owner: from level 2 on, a job keeps its owner until an entry reassigns it") {
+  world w;
+  w.duty(raise_level{level_with::gradual_freeing});
+  const auto a = w.open_with_runner(1), b = w.open_with_runner(2);
+  w.duty(add("j", every(1h)));
+  REQUIRE(w.duty(assign_job{"j", 1, a.epoch}).ok());
+  w.expire(a);
+  CHECK(w.job("j").owner == a.epoch);
+  CHECK(w.duty(assign_job{"j", 1, b.epoch}).ok());
+  CHECK(w.job("j").owner == b.epoch);
+}
+
+TEST_CASE("owner: an assignment to a session that may not own the job is void") {
+  world w;
+  auto a = w.open_with_runner(1), b = w.open_with_runner(2), c = w.open(3);
+  w.duty(add("j", every(1h)));
+  CHECK(w.duty(assign_job{"j", 1, c.epoch}).code == errc::not_owner);
+  CHECK(w.duty(assign_job{"j", 2, a.epoch}).code == errc::not_owner);
+  CHECK(w.duty(assign_job{"j", 1, a.epoch}).ok());
+  CHECK(w.duty(assign_job{"j", 1, b.epoch}).code == errc::not_owner);  // it has one
+  CHECK(w.job("j").owner == a.epoch);
+}
+
+TEST_CASE("owner: a replacement begins the due times of the old version on the owner") {
+  const bool is_assigned = GENERATE(false, true);
+  world w;
+  const auto a = w.open_with_runner(1);
+  auto config = every(100ms);
+  config.on_overlap = overlap_policy::allow;
+  w.duty(add("j", config));
+  if (is_assigned) w.do_old_duties();
+  w.pass(350ms);
+  command replace{{}, {}, {}, {}, add("j", every(1h), true)};
+  w.m.prepare(replace, w.now);
+  give_to_owner(w.m, replace, w.now);
+  CHECK(w.m.apply(++w.index, w.term, replace).result.value == 2);
+  CHECK(w.job("j").running.size() == 3);
+  CHECK(w.job("j").owner == a.epoch);
+}
+
+TEST_CASE("at level 1, a run is lost only by expiry, aborted by a clean close, and never handed back") {
+  const bool clean = GENERATE(false, true);
+  world w;
+  auto a = w.open_with_runner(1);
+  w.duty(add("j", every(10s)));
+  w.pass(10s);
+  w.do_old_duties();
+  const auto run = w.job("j").running.at(0);
+  CHECK(w.ask(a, finish_run{"j", run.fence, outcome::unavailable, "", w.now, {}}).code == errc::unavailable);
+  CHECK(w.duty(close_session{a.epoch, std::vector<std::uint64_t>()}).code == errc::unavailable);
+  CHECK_FALSE(w.history().at(0).what);
+  clean ? w.ask(a, close_session{a.epoch}) : w.expire(a);
+  CHECK(w.seen<run_finished>().size() == 1);
+  CHECK(w.history().at(0).what == (clean ? outcome::aborted : outcome::lost));
+  CHECK(w.job("j").running.empty());
+  CHECK(w.job("j").owed.empty());
+  CHECK(w.ask(a, success(run)).code == errc::indeterminate);
 }

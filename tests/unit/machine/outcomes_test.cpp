@@ -115,7 +115,9 @@ TEST_CASE("reports wait for their runner, and one job has only so many") {
 TEST_CASE("a success of an earlier level is not forgotten by the next failure") {
   outcome_world w(3);
   w.add("j", w.every_minute());
-  w.run("j", outcome::success);
+  w.pass(1min);
+  w.do_old_duties();
+  REQUIRE(w.ask(w.a, finish_run{"j", w.job("j").running.at(0).fence, outcome::success, "", w.now, {}}).ok());
   const auto success = w.now;
   w.duty(raise_level{newest_level});
   w.run("j", outcome::failed);

@@ -319,7 +319,7 @@ TEST_CASE("placement: jobs that had owners lose them with the level, also after 
   world w;
   auto a = w.open_with_runner(1);
   w.duty(schedule_job{"j", {.runner = "r", .when = every(10s), .params = {}}, false, {}, {}});
-  w.do_duties();
+  w.do_old_duties();
   REQUIRE(w.job("j").owner == a.epoch);
   w.duty(raise_level{4});
   CHECK_FALSE(w.job("j").owner);

@@ -78,20 +78,21 @@ TEST_CASE("queues: the history says how each unsuccessful delivery ended", "[que
   CHECK(w.rows() == 0);
 }
 
-TEST_CASE("queues: an outcome is reduced to the limits and the feature level", "[queues]") {
+TEST_CASE("queues: an outcome is reduced to the limits", "[queues]") {
   entry_end e{.what = work_outcome::failed, .failure = {12, {"T", "m", std::string(20'000, 's')}}};
   e.failure[1].stack = "short";
-  fit_to_limits(e, {}, newest_level);
+  fit_to_limits(e, {});
   REQUIRE(e.failure.size() == 9);
   CHECK(bytes_of(e) == 8'192);
   CHECK(e.failure[1].stack == "short");
   CHECK(e.failure[8].stack.size() > 1'000);
 
   e.what = work_outcome::postponed;
-  fit_to_limits(e, {}, level_with::queue_control);
-  CHECK(e.what == work_outcome::failed);
+  fit_to_limits(e, {});
   CHECK(e.failure.empty());
+}
 
+TEST_CASE("queues: below level 6, no attempts are recorded", "[queues]") {
   queue_world w({}, level_with::queue_control);
   w.add({plain()});
   w.work(w.c, 1);

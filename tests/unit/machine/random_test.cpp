@@ -40,7 +40,6 @@ limits tiny() {
 
 std::string text(const command_body& b) {
   const auto time = [](std::optional<wall_time> t) { return t ? t->time_since_epoch().count() : -1; };
-  if (const auto* c = get_if<assign_job>(&b)) return fmt::format("assign {} {} {}", c->id, c->version, c->owner);
   if (const auto* c = get_if<journal_trim>(&b)) return fmt::format("trim {} {}", c->journal, c->upto);
   if (const auto* c = get_if<fire_job>(&b))
     return fmt::format("fire {} {} {} {} {} {} {} {}", c->id, c->version, time(c->scheduled), c->attempt, c->coalesced,
@@ -102,7 +101,9 @@ class story {
 
   // ---- proposals ----
   void push(command c) {
-    a_.prepare(c, std::max(now_, a_.globals().last_stamp));
+    const auto now = std::max(now_, a_.globals().last_stamp);
+    a_.prepare(c, now);
+    if (!second()) give_to_owner(a_, c, now);
     pending_.push_back(std::move(c));
   }
 
@@ -261,6 +262,9 @@ class story {
     for (std::size_t i = 0; i < due.size(); ++i) REQUIRE(text(due[i]) == text(same[i]));
     REQUIRE(a_.next_duty(now_) == b_.next_duty(now_));
     for (const auto& d : due) push({{}, {}, {}, {}, d});
+    if (second()) return;
+    const auto old = old_duties(a_, now_);
+    for (std::size_t i = 0; i < std::min<std::size_t>(old.size(), max); ++i) push({{}, {}, {}, {}, old[i]});
   }
 
   // ---- the log ----

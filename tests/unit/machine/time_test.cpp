@@ -30,7 +30,7 @@ struct timed : world {
   client c;
   timed() : world(limits{.history_per_job = 10'000}) {
     now = wall_time(std::chrono::sys_days(std::chrono::year(2026) / 3 / 10)) + 2h + 30min;
-    duty(raise_level{2});
+    duty(raise_level{base_level});
     c = open_with_runner(1);
   }
   void set(wall_time to, milliseconds leap = {}) {
@@ -165,10 +165,10 @@ TEST_CASE("time: of what was claimed before the level was there each job's last 
   before.duty(add("daily", daily(3)));
   const auto right = before.now;
   before.now += hour;
-  before.do_duties();
+  before.do_old_duties();
   REQUIRE(before.history().size() == 1);
   const auto last = *before.job("daily").last;
-  before.duty(raise_level{2});
+  before.duty(raise_level{base_level});
   before.now = right;
   before.duty(set_time{right, {}});
   for (int i = 0; i < 60; ++i, before.pass(1min)) before.do_duties();

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "machine/machine.hpp"
+#include "old_leader.hpp"
 #include "services/jobs/jobs.hpp"
 #include "services/journals/journals.hpp"
 #include "services/locks/locks.hpp"
@@ -125,6 +126,10 @@ struct world {
       if (due.empty()) return;
       for (const auto& b : due) duty(b);
     }
+  }
+  /// Proposes once what a leader below level 4 would have proposed for the jobs.
+  void do_old_duties() {
+    for (const auto& b : old_duties(m, now)) duty(b);
   }
   answer expire(const client& c) { return duty(expire_session{c.epoch, term}); }
   void pass(milliseconds d) { now += d; }

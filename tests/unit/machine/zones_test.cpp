@@ -35,7 +35,7 @@ struct zoned : world {
   explicit zoned(limits l = {}) : world(l) {
     zones = &plus_2;
     now = calendar::utc("2026-12-20 09:00:00");
-    duty(raise_level{2});
+    duty(raise_level{base_level});
     c = open_with_runner(1);
   }
   void run_until(const std::string& text, minutes step = minutes(10)) {
@@ -158,6 +158,7 @@ TEST_CASE("zones: a job is replaced while its times are those of other rules", "
     w.now = calendar::utc("2026-12-20 09:30:00");
     w.zones = &w.plus_3;
     REQUIRE(w.duty(other).ok());
+    w.do_duties();
     CHECK(w.history().size() == 1);
     CHECK(w.job("noon").next == calendar::utc("2026-12-20 10:00:00"));
   }
@@ -173,6 +174,7 @@ TEST_CASE("zones: a job is replaced while its times are those of other rules", "
     w.zones = &w.nothing;
     std::get<calendar::cron_schedule>(other.config.when).zone = "UTC";
     REQUIRE(w.duty(other).ok());
+    w.do_duties();
     CHECK(w.history().size() == 1);
     CHECK(w.job("noon").next == calendar::utc("2026-12-20 13:00:00"));
   }

@@ -1,5 +1,4 @@
 sources = files(
-  'first_release_test.cpp',
   'frame_test.cpp',
   'hostile_test.cpp',
   'log_entry_test.cpp',
