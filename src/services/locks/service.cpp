@@ -7,7 +7,7 @@ namespace coterie::engine {
 void lock_service::on_call(const admitted_call& c, wire::request& r) {
   visit_in(requests(), r,
            overloaded{
-               // The caller waits for the node's session, which implies base_level, and the call's timeout is no limit.
+               // The caller waits for the node's session, which implies base_level, and its own `wait` limits that.
                [&](const wire::acquire_lock& x) { calls.acquire(c.id, x, c.timeout); },
                [&](const wire::release_lock& x) { calls.release(c.id, x); },
                [&](const wire::break_lock& x) {

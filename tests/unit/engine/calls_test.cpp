@@ -150,17 +150,18 @@ TEST_CASE("writes that wait for a new cluster keep their order") {
   CHECK(std::ranges::is_sorted(revisions));
 }
 
-TEST_CASE("until a cluster forms, calls time out with no_quorum, and a lock's caller keeps waiting") {
+TEST_CASE("until a cluster forms, calls time out with no_quorum, and a lock's caller waits no longer than it asked") {
   test::nodes w(3);
   w.kill(1);
   w.kill(2);
-  const auto lock = w.call(0, wire::acquire_lock{"l", "", {}, false, true}, 1s);
-  CHECK(refusal(w.ask(0, wire::append_journal{"j", "", {{"t", "m"}}}, 1s)) == errc::no_quorum);
-  CHECK(refusal(w.ask(0, wire::get_kv{"k"}, 1s)) == errc::no_quorum);
-  w.restart(1);
-  w.restart(2);
-  REQUIRE(w.run_until([&] { return !w.answers(lock).list.empty(); }));
-  CHECK(test::is<wire::lock_granted>(w.answers(lock).list.front()));
+  const auto append = w.call(0, wire::append_journal{"j", "", {{"t", "m"}}}, 1s);
+  const auto read = w.call(0, wire::get_kv{"k"}, 1s);
+  const auto lock = w.call(0, wire::acquire_lock{"l", "", 1s, false, true}, 60s);
+  w.run(500ms);
+  for (const auto id : {append, read, lock}) CHECK(w.answers(id).list.empty());
+  w.run(1s);
+  for (const auto id : {append, read, lock}) REQUIRE(w.answers(id).over);
+  for (const auto id : {append, read}) CHECK(refusal(w.take_answer(id)) == errc::no_quorum);
 }
 
 TEST_CASE("a node that stops takes only what ends or looks") {
