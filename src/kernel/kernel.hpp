@@ -118,7 +118,7 @@ struct kernel {
 
   // Requests.
   coterie::engine::submissions submissions{ctx, outbox, replica};
-  early_calls early{ctx, 10'000};  ///< calls that wait for a feature level
+  early_calls early{ctx, opt.max_calls};  ///< calls that wait for a feature level
 };
 COTERIE_COMPONENTS(kernel, opt, initial, ctx, links, members, genesis, distances, disk, disk_watch, crossing,
                    other_clusters, replica, healer, outbox, relay, relay_up, tree, reads, quorum, forwards, pace, names,

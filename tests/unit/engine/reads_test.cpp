@@ -290,12 +290,15 @@ TEST_CASE("reads that nobody waits for are forgotten, and only so many wait") {
   engine::options o;
   o.max_calls = 2;
   nodes w(3, o);
-  const auto one = w.call(0, wire::list_locks{}), two = w.call(0, wire::list_jobs{});
+  REQUIRE(w.run_until_active());
+  w.cut(0);
+  const auto one = w.call(0, wire::list_locks{}, 30s), two = w.call(0, wire::list_jobs{}, 30s);
   const auto r = w.ask(0, wire::wait_visible{});
   REQUIRE(refusal(r) == errc::limit);
   REQUIRE_THAT(reason(r), ContainsSubstring("too many reads"));
   w.cancel(0, one);
-  REQUIRE(w.run_until_active());
+  w.cut(0, false);
+  REQUIRE(w.run_until([&] { return w.answers(two).over; }));
   REQUIRE(w.answers(one).list.empty());
   REQUIRE(is<wire::job_list>(w.answers(two).list.front()));
 }
