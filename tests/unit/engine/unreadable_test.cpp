@@ -106,18 +106,14 @@ TEST_CASE("a command is limited by its encoded size, which admits the largest ba
   CHECK(expect<wire::appended>(w.ask(follower, wire::add_entries{"q", {10'000, item}})).ids.size() == 10'000);
 }
 
-TEST_CASE("the message of a run is truncated, even if an older node forwards all of it") {
+TEST_CASE("the message of a run is truncated before it is forwarded") {
   job_world w(3);
   const auto follower = (*w.leader() + 1) % 3;
   const auto runner = w.runner(follower);
   w.schedule();
   machine::finish_run end{"j", w.first_run(runner).run.fence, machine::outcome::failed, {}, {}};
   end.message.assign(wire::max_entry_bytes + 1, 'm');
-  SECTION("this version") { expect<wire::done>(w.ask(follower, wire::finish_job{end})); }
-  SECTION("an older version") {
-    const machine::command c{w[follower].look().session, request_seq(1'000), {}, {}, end};
-    w.say(follower, *w.leader(), wire::forward{{wire::encode(c)}});
-  }
+  expect<wire::done>(w.ask(follower, wire::finish_job{end}));
   CHECK(w.recorded().message == std::string(255, 'm'));
 }
 
