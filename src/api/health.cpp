@@ -17,7 +17,7 @@ struct health_contents {
 errand<health_status> read_health() {
   auto read = [all = health_contents()](result<wire::response> r) mutable -> next_step<health_status> {
     if (const auto* status = r ? get_if<wire::status_info>(&*r) : nullptr) {
-      all.conditions = wire::conditions_of(*status);
+      all.conditions = status->conditions;
       return wire::request(wire::get_members{.places = false});
     }
     auto list = answer_as<wire::member_list>(std::move(r));

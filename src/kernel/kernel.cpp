@@ -110,7 +110,7 @@ void kernel::serve(const admitted_call& c, read_handler handler) {
 
 void kernel::serve(const admitted_call& c, const std::optional<wire::staleness>& stale, read_handler handler) {
   if (!stale) return serve(c, std::move(handler));
-  if (!replica)
+  if (level() < base_level)
     return ctx.refuse(c.id, errc::unavailable,
                       healer ? message_of(healer->condition())
                              : "this node has not received the cluster state yet: see coterie status");

@@ -27,6 +27,7 @@
 #include "kernel/members/names.hpp"
 #include "kernel/members/other_clusters.hpp"
 #include "kernel/members/session.hpp"
+#include "kernel/members/upgrade_guard.hpp"
 #include "kernel/members/zone_watch.hpp"
 #include "kernel/requests/early_calls.hpp"
 #include "kernel/requests/forwards.hpp"
@@ -104,10 +105,12 @@ struct kernel {
   // Who belongs, and who leads.
   coterie::engine::names names{ctx, members, replica};
   coterie::engine::levels levels{ctx, disk, members, replica, initial.level_held};
+  coterie::engine::upgrade_guard upgrade_guard{ctx, {links, members, replica, [this] { return reads.confirm(); }}};
   coterie::engine::departures departures{ctx, links, members, replica};
   event_feed events{ctx};
   coterie::engine::clones clones{ctx, links, members, replica};
-  coterie::engine::hellos hellos{ctx, {links, members, genesis, replica, levels, crossing, other_clusters, clones}};
+  coterie::engine::hellos hellos{
+      ctx, {links, members, genesis, replica, levels, upgrade_guard, crossing, other_clusters, clones}};
   coterie::engine::session session{ctx};
   coterie::engine::link_checks link_checks{ctx, links, members, replica};
   std::unique_ptr<leader_parts> leader;
@@ -122,8 +125,8 @@ struct kernel {
 };
 COTERIE_COMPONENTS(kernel, opt, initial, ctx, links, members, genesis, distances, disk, disk_watch, crossing,
                    other_clusters, replica, healer, outbox, relay, relay_up, tree, reads, quorum, forwards, pace, names,
-                   levels, departures, events, clones, hellos, session, link_checks, leader, leadership, member_waits,
-                   zones, health, submissions, early)
+                   levels, upgrade_guard, departures, events, clones, hellos, session, link_checks, leader, leadership,
+                   member_waits, zones, health, submissions, early)
 
 /// Returns the command with the header of the caller's client session, if it has one.
 inline machine::command_body for_caller(const admitted_call& c, machine::command_body body) {

@@ -51,6 +51,7 @@ sources = files(
   'members/ping_history.cpp',
   'members/plugins.cpp',
   'members/session.cpp',
+  'members/upgrade_guard.cpp',
   'members/zone_watch.cpp',
   'requests/barriers.cpp',
   'requests/early_calls.cpp',

@@ -105,7 +105,7 @@ struct options {
   /// Gossip forgets a member that no registry has once it has been unreachable for this long.
   duration forget_unregistered_after = 10min;
   planted_bug bug = planted_bug::none;  ///< applies to every part; never set outside tests
-  feature_level level = newest_level;   ///< the highest that this node supports; a lower one plays an earlier version
+  feature_level level = newest_level;   ///< The highest level that this node supports. Tests may set `base_level`.
 };
 
 /// Whether a node can start with its tags.

@@ -33,12 +33,12 @@ bool node::settle_log() {
   return reads.ask() || busy;
 }
 
-// A new leader takes no commands yet, and a new cluster raises its level before its nodes are ready.
+// A new leader takes no commands yet.
 void node::on_new_leader() {
   report.log_leader();
   session.hurry();
   clients.renewals.on_new_leader();
-  if (replica->core().leader_commits() && replica->machine().globals().level == opt.level) session.open_now();
+  if (replica->core().leader_commits()) session.open_now();
 }
 
 void node::on_applied(applied_command& a) {
@@ -103,13 +103,9 @@ void node::on_kernel_happening(const machine::happening& h) {
                [&](const machine::key_bound& x) { members.bind(x.id, x.key); },
                [&](const machine::level_raised& x) {
                  if (replica->core().applied() > ctx.recovered_end)  // Otherwise, a restart is replaying the entry.
-                   ctx.log(
-                       log_level::info,
-                       fmt::format("the versions of all members support feature level {}, so the cluster now uses it",
-                                   x.level));
+                   ctx.log(log_level::info,
+                           fmt::format("feature level {} was reached, and the cluster now uses it", x.level));
                  levels.on_level();
-                 // A new single-node cluster, such as a test fixture, has nobody else to wait for.
-                 if (x.level == opt.level && replica->machine().members().size() == 1) session.open_now();
                },
            });
 }
@@ -166,7 +162,7 @@ bool node::lets_session_expire() {
 void node::tend_session() {
   if (!replica) return;
   // Commands may still go on that have locks in the cluster that this node came from.
-  const bool may_open = leader->joining.is_member() && ctx.now.steady >= old_locks_until;
+  const bool may_open = level() >= base_level && leader->joining.is_member() && ctx.now.steady >= old_locks_until;
   auto w = session.tend(may_open, ending.gives_up_session(), activity.wanted());
   if (w.lapsed) {
     each_part(*this, [&]<class Part>(Part& part) {

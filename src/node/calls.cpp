@@ -159,9 +159,6 @@ void node::remove(call_id id, const std::string& name, duration timeout) {
                       fmt::format("{} is {}: {}stop it first, because a running member cannot be removed", name,
                                   to_string(seen->state), entered != nullptr ? "run coterie leave on it, or " : ""));
   if (entered != nullptr) return submissions.submit(id, machine::remove_member{*who, false}, respond_done(), timeout);
-  if (!members.may_expire(*who))
-    return ctx.refuse(id, errc::unavailable,
-                      fmt::format("{} cannot be removed while a version before 1.3.0 runs: upgrade all nodes", name));
   members.expire(*who);
   ctx.reply(id, wire::done{});
 }

@@ -115,7 +115,8 @@ wire::conditions cluster_health::conditions() const {
 void cluster_health::add_to(wire::status_info& s) const {
   auto all = conditions();
   if (k_.replica && k_.replica->leader())
-    s.may_fail = status_may_fail(k_.leader->monitor.replicas(all), votes_reported_by(k_.replica->leader(), k_.members));
+    s.may_fail =
+        status_may_fail(k_.leader->monitor.replicas(all), spare_voters_reported_by(k_.replica->leader(), k_.members));
   if (k_.replica && !has_quorum())
     s.without_quorum_ms = static_cast<std::uint64_t>((k_.ctx.now.steady - k_.ctx.had_quorum) / 1ms);
   auto& other_plugins = s.counters["setup.other_components"];
@@ -144,7 +145,7 @@ void cluster_health::add_to(wire::member_list& list) const {
     const auto commit = k_.replica->core().commit();
     if (const auto seen = behind.find(m.id); seen != behind.end())
       m.lag = commit.value - std::min(commit, seen->second.position).value;
-    else if (k_.members.lives(m.id) && k_.members.find(m.id)->info.protocol_max >= level_with::link_checks)
+    else if (k_.members.lives(m.id))
       m.lag = 0;
   }
 }
@@ -368,7 +369,7 @@ std::map<node_id, observation> cluster_health::laggards() const {
   return all;
 }
 
-/// Adds the conditions that follow from gossip which also serves other purposes, or which older versions send too.
+/// Adds the conditions that follow from gossip which also serves other purposes.
 void cluster_health::add_gossiped_state(wire::conditions& all) const {
   name_list full, suspect, lagging;
   std::map<std::string, name_list> outdated_by_obstacle;
@@ -402,16 +403,16 @@ void cluster_health::add_gossiped_state(wire::conditions& all) const {
 
 void cluster_health::add_findings_of_leader(wire::conditions& all) const {
   const auto& core = k_.replica->core();
-  const auto add = [&](wire::condition_code code, const std::string& sentence) {
-    if (auto found = finding_of(core.leader(), code, sentence, k_.members)) all.push_back(std::move(*found));
+  const auto add = [&](wire::condition_code code) {
+    if (auto found = finding_of(core.leader(), code, k_.members)) all.push_back(std::move(*found));
   };
-  add("clock_skew", k_.members.text_of(core.leader(), clocks_key));
-  if (const auto votes = votes_reported_by(core.leader(), k_.members)) add("address_unreachable", votes->warning);
+  add("clock_skew");
+  add("address_unreachable");
   name_list unwilling;
   for (const auto id : core.conf().voters)
     if (is_non_voter(id, k_.members)) unwilling.push_back(k_.names.of(id));
   add_for(std::move(unwilling), all, "non_voter_votes", "{} is a non-voter but still has a vote",
-          "start a member that may vote, and upgrade any node that is older than 0.4.0");
+          "start a member that may vote");
 }
 
 }  // namespace coterie::engine

@@ -13,8 +13,6 @@ namespace coterie::engine {
 namespace {
 using wire::replica_verdict;
 
-// A suspect does not use the datum of its own conditions, because a leader before 1.2.0 would count a voter with an
-// unknown critical condition as impaired.
 constexpr std::string_view scan_key = "scan", suspect_key = "differs";
 constexpr std::chrono::seconds comparison_timeout = 30s;  // without progress on any member
 constexpr duration min_progress_period = 1s, max_progress_period = 10s, progress_period_per_member = 100ms;

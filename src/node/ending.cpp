@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "kernel/leader/leader_gossip.hpp"
 #include "kernel/members/non_voters.hpp"
 #include "node/services.hpp"
 #include "raft/quorum.hpp"
@@ -246,8 +245,7 @@ bool ending::hands_vote_on() {
   const auto leader = all_.replica->leader();
   // A joint configuration needs a majority of the old voters, too.
   const bool needed = conf.joint() ? has_staying_voter() : votes_can_move();
-  const bool waits = conf.is_voter(ctx_.self) && needed &&
-                     (leader == ctx_.self ? conf.voters.size() > 1 : !runs_first_release(leader, all_.members));
+  const bool waits = conf.is_voter(ctx_.self) && needed && (leader != ctx_.self || conf.voters.size() > 1);
   now_->led_by_others = waits ? now + next_leader_within : instant::min();
   // If all voters are stopping, this leader first moves the votes of the others.
   if (waits && leader == ctx_.self && !conf.joint() && has_staying_voter()) all_.leader.executor.hand_over();

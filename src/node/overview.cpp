@@ -26,7 +26,6 @@ constexpr std::size_t max_events = 100;
 constexpr std::size_t max_asked = 64;  // nodes at once; the others have their turn the next time
 constexpr duration ask_period = 1s;    // however many look
 constexpr duration report_patience = 60s;
-constexpr std::uint16_t tells_since = 2;  // feature level
 
 std::uint64_t ms_between(instant then, instant now) {
   return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(now - then).count());
@@ -74,8 +73,7 @@ void overview::ask_others() {
   std::erase_if(reports_, [&](const auto& r) { return now - r.second.at >= report_patience; });
   std::vector<node_id> others;
   for (const auto& m : all_.members.members())
-    if (m.info.id != ctx_.self && m.info.protocol_max >= tells_since && m.state == swim::member_state::alive)
-      others.push_back(m.info.id);
+    if (m.info.id != ctx_.self && m.state == swim::member_state::alive) others.push_back(m.info.id);
   std::ranges::sort(others);
   std::rotate(others.begin(), std::ranges::upper_bound(others, last_asked_), others.end());
   if (others.size() > max_asked) others.resize(max_asked);

@@ -74,7 +74,7 @@ using overview_requests = type_list<get_services>;
 template <listed_in<overview_requests> T>
 struct request_list<T> : overview_requests {};
 
-/// Asked while somebody looks at the whole cluster (from level 2 on).
+/// Asked while somebody looks at the whole cluster.
 struct services_question {};
 
 struct services_report {

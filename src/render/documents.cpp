@@ -180,7 +180,7 @@ json to_json(const wire::status_info& s) {
            {"counters", counters}};
   all.update(to_json(s.level));
   auto& conditions = all["conditions"] = json::array();
-  for (const auto& c : conditions_of(s))
+  for (const auto& c : s.conditions)
     conditions.push_back({{"code", c.code},
                           {"severity", std::string(to_string(c.level))},
                           {"subject_type", c.subject_type},

@@ -97,14 +97,14 @@ struct hello {
   std::optional<genesis_record> record;  ///< R when known; set exactly when cluster_known is
   std::uint64_t start = 0;               ///< drawn at each start: tells two starts of one boot apart (a copied disk)
   log_index log_end;                     ///< where the log ended at that start
-  std::optional<statement> said{};       ///< by the sender, of itself; older versions don't
+  std::optional<statement> said{};       ///< by the sender, of itself; empty without a notary
   signature proof{};                     ///< signs the stream that the hello comes by
-  // These describe the cluster that the sender knows. Older versions send none of them.
+  // These describe the cluster that the sender knows.
   bool unused = false;     ///< the sender was always alone in it, and nobody's data or locks were ever there
   bool placeless = false;  ///< the sender has no place in it yet
   bool asks = false;       ///< the sender looks for another one, to give this one up
 
-  std::uint32_t expect = 0;  ///< The sender's genesis_options::expect. Versions before 0.5.0 send none.
+  std::uint32_t expect = 0;  ///< The sender's genesis_options::expect.
 };
 struct genesis_prepare {
   ballot b;

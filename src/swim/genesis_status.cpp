@@ -92,7 +92,7 @@ std::string genesis::counting_situation() const {
       const auto example =
           listed.size() < opt_.expect ? "" : fmt::format(", such as --seeds {}", fmt::join(listed, ","));
       const auto fix = s.answer->digest == digest_
-                           ? fmt::format("start it with version 0.5.0 or later and --bootstrap-expect {}", opt_.expect)
+                           ? fmt::format("start it with --bootstrap-expect {}", opt_.expect)
                            : fmt::format(
                                  "its seed list differs, so start all founding nodes with --bootstrap-expect {} and "
                                  "one list that includes each of them{}",

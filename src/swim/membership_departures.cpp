@@ -1,5 +1,5 @@
 // What gossip keeps of a departed member (docs/internals/membership.md, "A member's life"). It is told by notes, which
-// travel as that member's user data, so that older versions pass them on.
+// travel as that member's user data.
 #include <algorithm>
 #include <tuple>
 #include <utility>

@@ -13,7 +13,7 @@ namespace coterie::swim {
 
 class proofs {
  public:
-  /// Without a notary nothing is signed, as in versions before level 3.
+  /// Without a notary nothing is signed.
   explicit proofs(std::shared_ptr<const notary> n) : notary_(std::move(n)) {}
   bool signs() const { return notary_ != nullptr; }
 

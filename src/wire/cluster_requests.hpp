@@ -75,18 +75,18 @@ struct status_info {
   std::map<std::string, std::uint64_t> counters;
   level_info level;
   std::optional<std::uint32_t> may_fail{};  ///< voters that may go now; nullopt = without a leader nobody knows
-  clocks_info clocks;                  ///< those that deadlines of locks are for; 0 = an earlier version does not tell
-  std::vector<std::string> passive{};  ///< members that are there and take no work, by name
+  clocks_info clocks;                       ///< those that deadlines of locks are for
+  std::vector<std::string> passive{};       ///< members that are there and take no work, by name
   std::vector<other_cluster> other_clusters{};
   std::string leader_reason{};  ///< why who leads leads, for people; empty = the leader does not say
   std::string lead_zone{};      ///< as of set_lead_zone
-  /// The node has applied everything that was committed before it started. Versions up to 0.4.0 report false.
+  /// The node has applied everything that was committed before it started.
   bool has_recovered = false;
-  /// The cluster was made by `cluster restore` or `cluster recover`. Versions up to 0.6.0 report false.
+  /// The cluster was made by `cluster restore` or `cluster recover`.
   bool is_restored = false;
-  /// How long the node has been without a quorum. Versions up to 0.5.0 report 0.
+  /// How long the node has been without a quorum.
   std::uint64_t without_quorum_ms = 0;
-  wire::conditions conditions{};  ///< The most severe come first. Read them with conditions_of().
+  wire::conditions conditions{};  ///< The most severe come first.
 
   static constexpr std::size_t payload_size() { return 0; }
 };
@@ -188,7 +188,7 @@ struct plugin_set {
 struct plugins_info {
   std::string shared_home;          ///< where this node has it; empty = none
   std::vector<plugin_set> sets;     ///< this node's first
-  std::vector<std::string> silent;  ///< nodes that say nothing of theirs: older versions, and while nobody has any
+  std::vector<std::string> silent;  ///< nodes that say nothing of theirs: for example while nobody has any
 
   static constexpr std::size_t payload_size() { return 0; }
 };

@@ -42,13 +42,4 @@ void add_condition(status_info& s, condition c) {
   s.conditions.insert(at, std::move(c));
 }
 
-conditions conditions_of(const status_info& s) {
-  if (!s.conditions.empty()) return s.conditions;
-  conditions all;
-  if (!s.warnings.empty() && !s.other_clusters.empty())
-    all.push_back(make_condition("several_clusters", "another cluster has the same name", "keep only one", {s.node}));
-  for (const auto& w : s.warnings) all.push_back(make_condition("unclassified", w, "", {s.node}));
-  return all;
-}
-
 }  // namespace coterie::wire

@@ -78,15 +78,13 @@ inline constexpr auto condition_kinds = std::to_array<condition_kind>({
     {"node_outdated", severity::warning, "node"},
     {"bootstrap_setting", severity::warning, "node"},
     {"key_missing", severity::warning, "node"},
-    // This becomes critical once the certificate is refused. It keeps its code, because older nodes assume that an
-    // unknown critical condition impairs a voter.
+    // This becomes critical once the certificate is refused.
     {"certificate_expiry", severity::warning, "node"},
     {"credentials_not_loaded", severity::warning, "node"},
     {"credentials_optional", severity::warning, "node"},
     {"unencrypted", severity::warning, "cluster"},
     {"forged_gossip", severity::warning, "node"},
     {"peer_refused", severity::warning, "cluster"},
-    {"unclassified", severity::warning, "node"},
 
     {"awaiting_leader", severity::notice, "node"},
     {"member_suspect", severity::notice, "node"},
@@ -139,7 +137,5 @@ std::string some_names(const std::vector<std::string>& names, std::uint64_t coun
 struct status_info;
 /// Inserts a condition by its rank, and its message into the warnings unless it is a notice.
 void add_condition(status_info&, condition);
-/// Returns the conditions of a status. A node before version 0.6.0 has only warnings, which become `unclassified`.
-conditions conditions_of(const status_info&);
 
 }  // namespace coterie::wire

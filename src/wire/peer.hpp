@@ -66,7 +66,7 @@ struct keepalive {
   session_epoch epoch;
   std::uint64_t id = 0;
   std::vector<node_id> unanswered{};  ///< members that left this node's pings unanswered since the last keep-alive
-  term_number leader{};               ///< the term of the leader that this node knew; zero = an older version's
+  term_number leader{};               ///< the term of the leader that this node knew; zero = unknown
 };
 
 /// ended: the session is gone; commit: the leader's, confirmed by a quorum after it had the keep-alive.
@@ -130,8 +130,8 @@ struct snapshot_chunk {
   hash128_value chain;  ///< running hash of the log at meta.index
   std::vector<disk::item> items;
   bool last = false;
-  /// From level 4 on a later `meta` begins a further pass, with what has changed since the one before: its items, and
-  /// these ranges that are gone, each as its first key and the one behind it.
+  /// A later `meta` begins a further pass, with what has changed since the one before: its items, and these ranges
+  /// that are gone, each as its first key and the one behind it.
   std::vector<disk::item> erased{};
 };
 
@@ -148,8 +148,7 @@ struct plugins_report {
   plugin_map plugins;
 };
 
-/// To be done to the receiver's key file. Only over encrypted streams, and from level 2 on. It comes again until it is
-/// answered.
+/// To be done to the receiver's key file. Only over encrypted streams. It comes again until it is answered.
 struct key_order {
   std::uint64_t id = 0;  ///< random
   key_step step;
@@ -172,8 +171,8 @@ struct gate_report {
 };
 
 /// Tests the link from one voter to another for a gate_question. Each node removes the first id of the route and sends
-/// the probe there. The route ends at the leader. From version 0.6.0 on, `one` passes the probe to `other` only after a
-/// large frame has reached it.
+/// the probe there. The route ends at the leader. `one` passes the probe to `other` only after a large frame has
+/// reached it.
 struct gate_probe {
   std::uint64_t round = 0;  ///< the question's round of raft::core::ask_voters()
   node_id one, other;
@@ -192,7 +191,7 @@ struct way {
   std::uint32_t takes_us = 0;
 };
 
-/// What a voter or standby tells its leader each second (docs/how-to/multi-region.md; from level 4 on).
+/// What a voter or standby tells its leader each second (docs/how-to/multi-region.md).
 struct site_report {
   std::vector<way> ways;  ///< who is missing does not answer
   std::uint32_t usual_sync_us = 0, slow_sync_us = 0;

@@ -65,8 +65,7 @@ void dispatch_checker::check_notices(const machine::applied& command) {
 void dispatch_checker::check_timeouts(const machine::queue& queue) {
   for (const auto& [id, card] : queue.lanes().in_memory()) {
     const auto timeout = std::max(card.details.handler_timeout, queue.record().controls.handler_timeout);
-    const bool is_from_level_6 = card.due_stamp != wall_time();
-    if (card.place != machine::entry_place::taken || timeout.count() == 0 || !is_from_level_6) continue;
+    if (card.place != machine::entry_place::taken || timeout.count() == 0) continue;
     if (card.details.unconfirmed_stop) continue;  // Its worker confirms the timeout, or its session ends.
     if (std::ranges::none_of(queue.deliveries().deadlines(), [entry = id](const auto& d) { return d.second == entry; }))
       world_.watch.violation(fmt::format("{}: the handler of entry {} has lost its timeout", queue.record().name, id));

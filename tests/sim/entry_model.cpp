@@ -39,7 +39,7 @@ entry_model::entry_model(world& w, committed_log& log, queue_checker& checker, c
   log.jumped.emplace_back([this] {
     in_memory_.clear();
     on_disk_.clear();
-    known_after_ = stamped_after_ = log_.state().globals().last_entry_id;
+    known_after_ = log_.state().globals().last_entry_id;
     checker_.missed_commands(known_after_);
   });
 }
@@ -79,7 +79,6 @@ void entry_model::after_command(const committed_log::item& command) {
     for (std::size_t i = 0; i < add->items.size(); ++i)
       if (add->items[i].not_before != wall_time()) scheduled_.insert(result.value + i);
 
-  if (globals.level < level_with::absolute_entry_times) stamped_after_ = globals.last_entry_id;
   if (const auto was = std::exchange(leapt_, globals.leapt); was != leapt_) check_times(was);
   checker_.log_reached(globals.last_stamp);
 }
@@ -121,7 +120,7 @@ void entry_model::check_change(const std::string& queue, std::uint64_t id, entry
 
 void entry_model::check_times(machine::milliseconds leapt_before) {
   for (const auto* rows : {&in_memory_, &on_disk_})
-    for (auto it = rows->upper_bound(stamped_after_); it != rows->end(); ++it) {
+    for (auto it = rows->upper_bound(known_after_); it != rows->end(); ++it) {
       const auto& [id, card] = *it;
       const auto was = engine::status_of(card, {}, leapt_before), is = engine::status_of(card, {}, leapt_);
       const bool may_be_postponed = is.state == entry_state::delayed &&

@@ -35,7 +35,6 @@ class entry_model {
   std::set<std::uint64_t> deleted_;
   std::set<std::uint64_t> scheduled_;  // They were added with not_before, and have not been retried since.
   std::uint64_t known_after_ = 0;      // The commands for entries up to this id were not all seen.
-  std::uint64_t stamped_after_ = 0;    // Entries up to this id are from before level 6.
   machine::milliseconds leapt_{0};
 };
 

@@ -68,7 +68,7 @@ void job_checker::fail(const std::string& job, wall_time scheduled, const std::s
 // ---- the clients' side
 
 void job_checker::started(std::size_t node, const machine::job_run_record& r) {
-  const start present{world_.name(node), r.claimed, world_.node(node).look().machine->globals().level, r.fence};
+  const start present{world_.name(node), r.claimed, r.fence};
   const auto [it, fresh] = starts_.try_emplace(key_of(r), present);
   // Other rules of its zone, or a time that was set back, may give a job a time that one of its name had, which was
   // removed before it was made.
@@ -76,11 +76,8 @@ void job_checker::started(std::size_t node, const machine::job_run_record& r) {
   const bool anew = !fresh && made != accounts_.end() && (made->second.rules != 0 || was_set_back_) &&
                     it->second.fence < made->second.since && made->second.since <= r.fence;
   if (anew) it->second = present;
-  // Of what was claimed before the second feature level a job knows the last time alone
-  // (docs/internals/consensus.md 1.11).
   const auto& first = it->second;
-  const bool forgotten = first.level < 2 && was_set_back_;
-  if (!fresh && !anew && !forgotten)
+  if (!fresh && !anew)
     fail(r.job, r.scheduled,
          fmt::format("attempt {} started on {} and again on {}", r.attempt, first.node, world_.name(node)));
   if (const auto from = ahead_.extract(r.fence); from && world_.now() < from.mapped())
@@ -221,11 +218,6 @@ void job_checker::agreed(const committed_log::item& item) {
               x.removed ? void(accounts_.erase(x.id)) : changed(x.id, item.index, stamp);
             },
             [&](const machine::job_retimed& x) { retimed(x.job, stamp); },
-            [&](const machine::level_raised&) {
-              raised_ = world_.now();
-              raised_by_ = item.index;
-              raised_in_ = item.term;
-            },
             [](const auto&) {},
         });
   if (const auto a = accounts_.find(item.cancelled); a != accounts_.end())
@@ -316,9 +308,7 @@ void job_checker::fired(const machine::job_run_record& r, const committed_log::i
 // A newer time takes the place of a run that several nodes were not able to begin, and that waits for another try.
 void job_checker::drop_refused(const std::string& job, account& a) const {
   const auto now = jobs_in(log_.state()).all().find(job);
-  if (now == jobs_in(log_.state()).all().end() || log_.state().globals().level < 4 ||
-      a.config.on_misfire == machine::misfire_policy::fire_all)
-    return;
+  if (now == jobs_in(log_.state()).all().end() || a.config.on_misfire == machine::misfire_policy::fire_all) return;
   std::erase_if(a.lost, [&](const auto& x) {
     const auto is_it = [&](const auto& r) { return owed_key_of(r, r.attempt) == x.first; };
     return x.second && std::get<std::uint32_t>(x.first) > 1 && std::ranges::none_of(now->second.owed, is_it);
@@ -334,7 +324,7 @@ void job_checker::accounted(account& a, const machine::job_run_record& r, wall_t
   // Of a job that is replaced, what only waited for its share of the jitter is owed, too: the newest for all. It is
   // skipped when the job owes as much as it may.
   const bool waited = (r.attempt == 0 || replaced) && r.scheduled > stamp;
-  const auto latest = waited ? now : r.what || log_.state().globals().level < 2 ? stamp : stamp + most_ahead;
+  const auto latest = waited ? now : r.what ? stamp : stamp + most_ahead;
   if (r.scheduled > latest) fail(r.job, r.scheduled, "fires early");
   const auto due = *a.due;
   const auto& zone = rules_of(a.rules);
@@ -362,27 +352,18 @@ void job_checker::accounted(account& a, const machine::job_run_record& r, wall_t
     fail(r.job, r.scheduled, fmt::format("is made up for before {} older times", passed.count));
 }
 
-// Before the second level a replaced job's times waited for nobody. What was proposed then may be applied after it,
-// much later when that leader was cut off.
-bool job_checker::is_old(const committed_log::item& item, const machine::job_run_record& r) const {
-  const bool old = log_.state().globals().level < 2 || item.term == raised_in_ || world_.now() - raised_ < 2s;
-  return old && replaces(item, r.job);
-}
-
 // Why a scheduled time does not end in a run.
 void job_checker::judge_record(const account& a, const machine::job_run_record& r, const committed_log::item& item) {
   const auto stamp = log_.state().globals().last_stamp - (r.version == a.version ? delay(r.job, a) : milliseconds(0));
   if (is_paused(r) || r.by_hand || r.message == "cancelled" || r.message == "a newer time took its place") return;
   const bool missed = r.scheduled < stamp - tolerance;
   if (r.what == machine::outcome::unavailable) {
-    if (log_.state().globals().level < 2) return;
     // A leader has not heard yet of one that came just now, and gives nothing to nodes with a wrong clock.
     bool all_right = world_.now() - not_offered_[a.config.runner] > 2s &&
                      world_.right_walls().second - world_.slowest_wall() < milliseconds(400);
     for (std::size_t i = 0; i < world_.size(); ++i) all_right = all_right && world_.wall_is_right(i);
     if (all_right && offered(a.config.runner))
       return fail(r.job, r.scheduled, "is unavailable, and a node has its runner");
-    if (is_old(item, r)) return;
     const auto leads = leads_since_.find(item.term.value);
     const auto began = leads == leads_since_.end() ? 0ns : leads->second;
     const auto waited = std::max<duration>(stamp - r.scheduled, 0ms);
@@ -421,7 +402,6 @@ void job_checker::judge_claim(const account& a, const machine::job_run_record& r
   if (const auto job = jobs_in(log_.state()).all().find(r.job);
       job != jobs_in(log_.state()).all().end() && job->second.paused && !r.by_hand)
     fail(r.job, r.scheduled, "begins in a pause");
-  if (is_old(item, r)) return;
   const auto p = sessions_.find(r.session);
   const auto leads = leads_since_.find(item.term.value);
   if (p != sessions_.end() && leads != leads_since_.end() && p->second.ended && *p->second.ended < leads->second)
@@ -446,18 +426,13 @@ void job_checker::finished(const machine::job_run_record& r, const std::set<sess
   // Its node gives back what it never began: that runs again elsewhere, whatever the job says.
   const bool given_back = r.what == machine::outcome::unavailable, ended = over.contains(r.session);
   if (given_back && began) fail(r.job, r.scheduled, "is given back, and had begun");
-  if (log_.state().globals().level >= 2) {
-    // From the fourth on its node says so of what it cuts off.
-    const bool cut_off = log_.state().globals().level >= 4 && began;
-    if (!r.cancelled &&
-        (ended ? r.what != machine::outcome::lost && !given_back : r.what == machine::outcome::lost && !cut_off))
-      fail(r.job, r.scheduled,
-           fmt::format("is {}, and its session {}", machine::to_string(*r.what), ended ? "has ended" : "goes on"));
-    // A node that does not know of the level yet says so of what it was given before.
-    if (r.what == machine::outcome::aborted && !began && !r.cancelled &&
-        machine::grant_of(r.fence).value > raised_by_.value)
-      fail(r.job, r.scheduled, "is aborted, and never began");
-  }
+  // A node also reports a run as lost if it cuts that run off.
+  if (!r.cancelled &&
+      (ended ? r.what != machine::outcome::lost && !given_back : r.what == machine::outcome::lost && !began))
+    fail(r.job, r.scheduled,
+         fmt::format("is {}, and its session {}", machine::to_string(*r.what), ended ? "has ended" : "goes on"));
+  if (r.what == machine::outcome::aborted && !began && !r.cancelled)
+    fail(r.job, r.scheduled, "is aborted, and never began");
   // A passivation gives up a run that ignores its stop: the next one does not wait for that (docs/services/jobs.md).
   if (r.what == machine::outcome::aborted && r.message.ends_with("it went on after it was asked to stop"))
     executing_.erase(r.fence);

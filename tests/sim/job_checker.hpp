@@ -74,7 +74,6 @@ class job_checker {
   struct start {
     std::string node;
     time claimed;
-    feature_level level = first_level;  ///< of its node then
     std::uint64_t fence = 0;
   };
   struct process {
@@ -92,7 +91,6 @@ class job_checker {
   void fail(const std::string& job, time scheduled, const std::string& what) const;
   void changed(const std::string& id, log_index, time stamp);
   void retimed(const machine::retimed_job&, time stamp);
-  bool is_old(const committed_log::item&, const machine::job_run_record&) const;
   void fired(const machine::job_run_record&, const committed_log::item&);
   void accounted(account&, const machine::job_run_record&, time stamp, bool replaced = false);
   void waits(const machine::job_run_record&);
@@ -108,11 +106,8 @@ class job_checker {
   committed_log& log_;
   time stamp_;
   bool exclusion_ = true;
-  bool was_set_back_ = false;                     ///< the log's time, ever
-  virtual_time last_opened_{}, opened_before_{};  ///< sessions
-  virtual_time raised_{};                         ///< the level
-  log_index raised_by_;                           ///< the entry that did it
-  term_number raised_in_;
+  bool was_set_back_ = false;                        ///< the log's time, ever
+  virtual_time last_opened_{}, opened_before_{};     ///< sessions
   std::map<std::string, virtual_time> not_offered_;  ///< when no node had that runner, the last time
   std::map<std::pair<term_number, std::string>, sighting> sightings_;
   /// Job, version, scheduled time, attempt, by hand.

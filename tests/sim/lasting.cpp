@@ -299,11 +299,8 @@ class lasting_phase {
     expect_response<wire::lock_list>(node, "a linearizable read", wire::list_locks{});
     for (const std::string name : lock_names)
       expect_response<wire::lock_granted>(node, "acquiring " + name, wire::acquire_lock{name, "", {}});
-    // A wiped member of the first version keeps the feature level down.
-    if (work_.log.state().globals().level == newest_level) {
-      expect_response<wire::kv_set>(node, "a put", wire::set_kv{{"lasting", "value"}});
-      check_client_session(node);
-    }
+    expect_response<wire::kv_set>(node, "a put", wire::set_kv{{"lasting", "value"}});
+    check_client_session(node);
     expect_no([&] {
       const auto expected = work_.messages.count() + healthy_.size() - 1;
       world_.call(node, wire::publish{"hints", "lasting"});

@@ -147,7 +147,7 @@ void roaming_client::ask(wire::request request, std::function<void(const Respons
 }
 
 void roaming_client::narrow_token() {
-  if (work_.log.state().globals().level < level_with::token_revocation || last_token_ == max_roaming_tokens) return;
+  if (last_token_ == max_roaming_tokens) return;
   ++last_token_;
   const machine::token_record wide{
       fmt::format("t{}", last_token_), fmt::format("{:064x}", last_token_), machine::role::write, {"shop", "bank"}};

@@ -537,9 +537,9 @@ class scenario {
       return (world_.left(place) && !world_.up(place)) || !is(identity(world_.disk(place)), identity(c.disk));
     };
     const auto undisturbed = world_.life(c.of);
-    // Who led when that was acknowledged may be gone: from level 4 on the others know it, too.
-    if (const auto l = world_.leader(); !clone && behind && plan_.seed % 2 == 0 && world_.size() > 2 && l &&
-                                        *l != place && work_.log.state().globals().level >= 4) {
+    // Who led when that was acknowledged may be gone: the others know it, too.
+    if (const auto l = world_.leader();
+        !clone && behind && plan_.seed % 2 == 0 && world_.size() > 2 && l && *l != place) {
       world_.run_until(world_.now() + 300ms);  // They learn of the acknowledgement from the leader's next append.
       back_[*l] = 10s;
       world_.kill(*l, false);
@@ -736,6 +736,7 @@ class scenario {
     if (replaced_ > 0) out_.marks["world.replaced"] += replaced_;
     if (const auto n = work_.queues.takings(); n > 0) out_.marks["world.entries_taken"] += n;
     if (plan_.set.old_nodes != 0 && work_.log.state().globals().level == newest_level) ++out_.marks["world.upgraded"];
+    if (plan_.set.old_log != 0) ++out_.marks["world.old_log"];
     out_.starts = work_.jobs.starts();
     out_.entries = work_.journals.entries();
     out_.messages = work_.messages.count();

@@ -44,6 +44,7 @@ constexpr std::array all_settings{
     setting{"runner_patience_ms", &settings::runner_patience_ms},
     setting{"runners_late_ms", &settings::runners_late_ms},
     setting{"old_nodes", &settings::old_nodes},
+    setting{"old_log", &settings::old_log},
     setting{"flood", &settings::flood},
     setting{"zones", &settings::zones},
     setting{"keys", &settings::keys},

@@ -38,7 +38,8 @@ struct settings {
   std::uint64_t max_voters = 5, standbys = 2, fan_out = 8;  ///< fan_out: of relays (docs/internals/consensus.md 1.3)
   std::uint64_t runner_patience_ms = 60'000;                ///< of jobs without a runner (docs/services/jobs.md)
   std::uint64_t runners_late_ms = 1;    ///< a host offers its runners within so long after its node's start
-  std::uint64_t old_nodes = 0;          ///< a set: they support the first feature level only, until they are upgraded
+  std::uint64_t old_nodes = 0;          ///< a set: they support only the base level, until they are upgraded
+  std::uint64_t old_log = 0;            ///< The founders start from a log of this feature level; 0 means empty disks.
   std::uint64_t flood = 0;              ///< thousands of calls at once, in the healed cluster
   std::uint64_t zones = 0;              ///< 1: jobs have time zones, whose rules differ between nodes
   std::uint64_t keys = 0;               ///< 1: what nodes say to each other is encrypted

@@ -17,7 +17,6 @@ constexpr const char* keyed_journal = "keyed";
 
 void session_client::write_keyed(rng& r) {
   const auto& state = work_.log.state();
-  if (state.globals().level < level_with::safe_resends) return;
   const auto key = work_.clients.new_key();
   keyed_write w{
       {}, session_->header.session, std::max(session_->newest.index, log_index(session_->header.session.value))};
@@ -67,7 +66,6 @@ void session_client::resend_keyed() {
 }
 
 void session_client::take_new_cursor() {
-  if (work_.log.state().globals().level < level_with::retained_cursor_start) return;
   const machine::use_cursor take{keyed_journal, fmt::format("c{}", session_->last_seq.value)};
   write(wire::client_use_cursor{take}, [this](const reply& r) {
     const auto* cursor = get_if<wire::cursor_position>(&r.what);

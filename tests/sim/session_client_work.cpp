@@ -187,7 +187,7 @@ void session_client::end_delivery(const std::string& queue, const machine::entry
 
 void session_client::start(const wire::delivered_run& delivery) {
   // The runner sometimes finds that hung handlers occupy its slots, which the leader did not know yet.
-  if (session_->newest.level >= level_with::runner_slots && delivery.run.number % 7 == 0)
+  if (delivery.run.number % 7 == 0)
     return write(wire::client_runner{runner_name, true, {client_slots, client_slots}},
                  [this, run = delivery.run](const reply&) {
                    write(wire::client_finish{{run.job, run.fence, machine::outcome::unavailable, "", run.claimed}});

@@ -71,8 +71,7 @@ void draw_clock(rng r, schedule& s) {
   const auto wrong = static_cast<std::uint32_t>(r.below(s.set.nodes));
   const auto end = std::chrono::milliseconds(s.set.end_ms);
   for (virtual_time t = draw_time(r, 0s, 15s); t < end; t += draw_time(r, 3s, 20s)) {
-    // By days only among new nodes: released ones take a leap for time that passed, and trim journals by it.
-    const std::uint64_t most = r.chance(0.5) || s.set.old_nodes != 0 ? 7'200'000 : 864'000'000;
+    const std::uint64_t most = r.chance(0.5) ? 7'200'000 : 864'000'000;
     const auto by = wall_set_zero + r.below(2 * most) - most;
     if (r.chance(0.3)) s.faults.push_back({t - 1ms, fault_kind::crash, wrong, 0, draw_time(r, 100ms, 3s), 0});
     s.faults.push_back({t, fault_kind::set_wall, wrong, 0, 0ns, by});
@@ -80,9 +79,13 @@ void draw_clock(rng r, schedule& s) {
   }
 }
 
-/// Nodes of the first release among newer ones, upgraded one after the other; some only in the healed cluster.
+/// Nodes of the previous release among newer ones, upgraded one after the other; some only in the healed cluster. Or
+/// all nodes start from the log of an older release.
 void draw_versions(rng r, schedule& s) {
-  if (!r.chance(0.3)) return;
+  if (!r.chance(0.3)) {
+    if (r.chance(0.2)) s.set.old_log = first_level + r.below(base_level - first_level);
+    return;
+  }
   const auto all = s.set.nodes + s.set.joiners;
   s.set.old_nodes = r.chance(0.4) ? (1ull << all) - 1 : 1 + r.below((1ull << all) - 1);
   const auto end = std::chrono::milliseconds(s.set.end_ms);

@@ -50,9 +50,8 @@ void workload::use_queue(const operation& o) {
     const bool has_keys = r.chance(0.3);
     for (auto n = 1 + r.below(r.chance(0.1) ? 12 : 2); n > 0; --n)
       a.items.push_back(draw_item(r, fmt::format("q{}", ++next_message_), has_keys));
-    if (log.state().globals().level >= level_with::absolute_entry_times)
-      for (auto& item : a.items)
-        if (item.delay.count() % 2 == 1) item.not_before = world_.right_walls().first + std::exchange(item.delay, 0ms);
+    for (auto& item : a.items)
+      if (item.delay.count() % 2 == 1) item.not_before = world_.right_walls().first + std::exchange(item.delay, 0ms);
     if (world_.has_controls() && r.chance(0.1)) a.items.back().handler_timeout = 2s;
     if (has_keys && r.chance(0.3)) a.items.push_back(a.items.front());
     add_entries(o.node, a, has_keys ? r.below(3) : 0);

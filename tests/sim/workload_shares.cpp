@@ -34,9 +34,8 @@ void workload::share(const operation& o) {
       c.fence = g->fence;
       works(c.node, "shares a lock");
       ++acknowledged;
-      const bool strict = log.state().globals().level >= level_with::strict_lock_delays;
-      shares.granted(id, {c.node, c.name, c.fence, c.most, world_.when(c.node, g->deadline_raw_ns, g->deadline_boot_ns),
-                          strict ? delay : 0ms});
+      shares.granted(
+          id, {c.node, c.name, c.fence, c.most, world_.when(c.node, g->deadline_raw_ns, g->deadline_boot_ns), delay});
       sharers_.emplace(id, c);
       use_share(id);
     }

@@ -10,6 +10,7 @@
 #include "base/overloaded.hpp"
 #include "sim/action_hash.hpp"
 #include "sim/zone_versions.hpp"
+#include "support/old_log.hpp"
 #include "support/toy_notary.hpp"
 
 namespace coterie::sim {
@@ -25,6 +26,7 @@ world::world(const settings& s, std::uint64_t seed, planted_bug bug, bool trace)
       delay_max_(std::chrono::microseconds(s.delay_max_us)) {
   COTERIE_ASSERT(s.nodes + s.joiners <= max_nodes);
   for (std::size_t i = 0; i < s.nodes + s.joiners; ++i) add_node(i < s.nodes);
+  if (s.old_log != 0) write_old_log();
 }
 world::~world() = default;
 
@@ -131,7 +133,7 @@ void world::add_node(bool seed) {
   n->at = address{fmt::format("10.0.0.{}", i + 1), 7400};
   n->seed = seed;
   n->old = set_.old_nodes >> i & 1;
-  if (n->old) n->supports = first_level;
+  if (n->old) n->supports = base_level;
   const auto error = static_cast<double>(set_.clock_error_ppm) / 1e6;
   n->rate = 1.0 + error * (static_cast<double>(r.below(2001)) / 1000.0 - 1.0);
   if (set_.slow_clocks != 0) n->rate = (set_.slow_clocks >> i & 1) != 0 ? 1.0 - error : 1.0 + error;
@@ -139,6 +141,18 @@ void world::add_node(bool seed) {
   n->boot_base = n->steady_base + static_cast<std::int64_t>(r.below(1'000'000'000));
   n->wall_base = 1'790'000'000'000 + static_cast<std::int64_t>(r.below(200));
   nodes_.push_back(std::move(n));
+}
+
+void world::write_old_log() {
+  const wall_time stamp(std::chrono::milliseconds(nodes_[0]->wall_base));
+  test::old_log log{{}, static_cast<feature_level>(set_.old_log), stamp};
+  auto ids = draw(lane::life, 0, 1);
+  for (const auto& n : nodes_)
+    if (n->seed) log.founders.push_back({node_id{ids.next(), ids.next() | 1}, n->name, n->at, {}});
+  for (std::size_t i = 0; i < log.founders.size(); ++i) {
+    nodes_[i]->disk = log.disk_of(i);
+    identities_[log.founders[i].id] = i;
+  }
 }
 
 bool world::up(std::size_t i) const { return nodes_[i]->engine != nullptr; }
@@ -240,9 +254,9 @@ void world::start(std::size_t i) {
   }
   identities_[p->state.self] = i;
   engine::options o;
-  o.level = n.supports = n.old ? first_level : newest_level;
+  o.level = n.supports = n.old ? base_level : newest_level;
   // Each identity has a key of its own, which copies of its disk have too.
-  if (!n.old) o.swim.notary = std::make_shared<test::toy_notary>(p->state.self.hi ^ p->state.self.lo);
+  o.swim.notary = std::make_shared<test::toy_notary>(p->state.self.hi ^ p->state.self.lo);
   o.name = n.name;
   o.advertise = n.at;
   for (const auto& s : nodes_)
@@ -273,7 +287,7 @@ void world::start(std::size_t i) {
   o.voters.dead_grace = std::chrono::milliseconds(set_.dead_grace_ms);
   o.voters.max_voters = set_.max_voters;
   o.voters.standbys = set_.standbys;
-  o.transfer_vote_on_stop = set_.transfer_vote != 0 && !n.old;
+  o.transfer_vote_on_stop = set_.transfer_vote != 0;
   o.verify_interval = std::chrono::milliseconds(set_.verify_ms);
   o.relay_fan_out = set_.fan_out;
   if (set_.fan_out < 4) o.job_places = 1 + i % 2;  // in some worlds runs wait for a place

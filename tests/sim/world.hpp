@@ -210,6 +210,7 @@ class world {
   // world.cpp
   rng draw(lane, std::size_t a, std::size_t b = 0);
   void add_node(bool seed);
+  void write_old_log();
   void deliver(std::size_t, engine::event);  // queues while paused
   void take_turns(std::size_t);              // with all that is queued
   void step(std::size_t, std::span<engine::event>);
@@ -280,7 +281,7 @@ struct world::simulated_node {
   address at;
   address ipv6() const { return {"fd00::" + at.host, at.port}; }
   unsigned machine = 0;  // +1 for each new address
-  bool old = false;      // the installed version is the first release
+  bool old = false;      // the installed version is the previous release
   feature_level supports = newest_level;
   std::optional<world::told> told{};
   address first_answer{};          // where a dial of the seed name leads

@@ -107,7 +107,6 @@ void executor::relieve_disk(const health_table& table) {
 }
 
 void executor::place_leader(const health_table& table) {
-  if (k_.opt.level < level_with::lead_by_distance) return;
   const auto now = k_.ctx.now.steady;
   next_placement_ = now + placement_period;
   ranking_ = rank_leaders(table);

@@ -171,7 +171,7 @@ void health_monitor::share_report() {
   const auto now = k_.ctx.now.steady;
   const auto& core = k_.replica->core();
   if (core.leader() == k_.ctx.self) refresh_conditions();
-  if (k_.opt.level < level_with::lead_by_distance || !core.conf().contains(k_.ctx.self)) return;
+  if (!core.conf().contains(k_.ctx.self)) return;
   const auto& syncs = k_.disk.recent_syncs();
   wire::site_report own{{}, in_us(syncs.median(now)), in_us(syncs.slow(now))};
   for (const auto id : core.conf().members())
@@ -179,7 +179,7 @@ void health_monitor::share_report() {
       own.ways.push_back({id, in_us(*round_trip)});
   if (core.leader() == k_.ctx.self)
     on_report(k_.ctx.self, own);
-  else if (!runs_first_release(core.leader(), k_.members) && k_.links.up(core.leader()))
+  else if (k_.links.up(core.leader()))
     k_.links.send(core.leader(), std::move(own));
 }
 

@@ -55,7 +55,7 @@ struct member_row {
 
   // From the UDP pings, and from the report that each voter and standby sends to the leader every second:
   bool is_lossy = false;    ///< It has missed a third of this node's pings in the last minute.
-  bool has_report = false;  ///< The report is at most 10 s old. The first release sends none.
+  bool has_report = false;  ///< The report is at most 10 s old.
   duration usual_sync{}, slow_sync{};
 };
 

@@ -20,9 +20,9 @@ void ask(links& all, context& c, node_id leader, const wire::join_request& r) {
   std::erase(others, c.self);
   if (!others.empty()) all.send(others[c.random.below(others.size())], r);
 }
-machine::add_member newcomer(const wire::join_request& r, feature_level now) {
+machine::add_member newcomer(const wire::join_request& r) {
   machine::add_member m{r.id, r.name, r.at};
-  if (now >= 4) m.grants = r.grants;
+  m.grants = r.grants;
   return m;
 }
 }  // namespace
@@ -92,13 +92,13 @@ wire::join_answer joining::judge(const wire::join_request& r) {
     if (auto wait = wait_for_name(r, m)) return *wait;
     ctx_.log(log_level::warn, fmt::format("{} is back at {} with a new node id: {} replaces {}", r.name, m.at.str(),
                                           r.id.short_str(), id.short_str()));
-    leadership_.propose({machine::remove_member{id, false}, newcomer(r, replica_->machine().globals().level)});
+    leadership_.propose({machine::remove_member{id, false}, newcomer(r)});
     return {accepted, ""};
   }
   if (const auto& state = replica_->machine(); !state.member(r.id) && state.who().member_count() >= state.max().members)
     return {later, fmt::format("the cluster has {} members, which is the limit, so coterie remove must make room",
                                state.max().members)};
-  leadership_.propose({newcomer(r, replica_->machine().globals().level)});
+  leadership_.propose({newcomer(r)});
   return {accepted, ""};
 }
 

@@ -6,7 +6,6 @@
 
 #include <fmt/format.h>
 
-#include "kernel/abridged.hpp"
 #include "kernel/members/leader_findings.hpp"
 
 namespace coterie::engine {
@@ -56,36 +55,20 @@ bool publish_votes(const health_table& table, bool only_if_fewer, kernel& k) {
                                            m.name, k.links.where(id)->str()),
                                "correct its --advertise, or open the port", {m.name});
   const auto spare = tolerance_of(table, keeps_up).spare_voters;
-  const auto text =
-      abridged(fmt::format("{} {}", spare, sentence_of(unreachable)), k.opt.swim.max_user_bytes - votes_key.size());
-  const auto earlier = votes_reported_by(table.self, k.members);
-  if (text == k.members.text_of(table.self, votes_key) || (only_if_fewer && earlier && spare >= earlier->spare_voters))
-    return false;
-  k.members.update_user(votes_key, text, k.ctx.now);
+  const auto earlier = spare_voters_reported_by(table.self, k.members);
+  if (only_if_fewer && earlier && spare >= *earlier) return false;
+  k.members.update_user(votes_key, fmt::format("{} ", spare), k.ctx.now);  // Version 1.3.0 requires the space.
   publish_finding("address_unreachable", unreachable, k.members, k.ctx.now);
-  return true;
+  return earlier != spare;
 }
 
 std::string reason_of(node_id leader, const swim::membership& members) { return members.text_of(leader, reason_key); }
 
-std::optional<vote_report> votes_reported_by(node_id leader, const swim::membership& members) {
+std::optional<std::uint32_t> spare_voters_reported_by(node_id leader, const swim::membership& members) {
   const auto text = members.text_of(leader, votes_key);
-  vote_report report;
-  const auto* const end = text.data() + text.size();
-  const auto [rest, error] = std::from_chars(text.data(), end, report.spare_voters);
-  if (error != std::errc() || rest == end) return std::nullopt;
-  report.warning.assign(rest + 1, end);
-  return report;
-}
-
-bool advertises(feature_level level, node_id id, const swim::membership& members) {
-  const auto* m = members.find(id);
-  return m != nullptr && m->info.protocol_max >= level;
-}
-
-bool runs_first_release(node_id leader, const swim::membership& members) {
-  return !advertises(level_with::moving_votes, leader, members) && reason_of(leader, members).empty() &&
-         !votes_reported_by(leader, members);
+  std::uint32_t spare = 0;
+  if (std::from_chars(text.data(), text.data() + text.size(), spare).ec != std::errc()) return std::nullopt;
+  return spare;
 }
 
 void publish_vote_transfer(vote_transfer state, kernel& k) {
@@ -101,11 +84,11 @@ vote_transfer vote_transfer_of(node_id id, const swim::membership& members) {
   if (member == nullptr || datum == nullptr || datum->epoch < member->inc.epoch) return vote_transfer::off;
   const auto text = as_text(datum->value.view());
   if (text == wants_vote_text) return vote_transfer::wants_vote;
-  return text == announced_stop_text ? vote_transfer::has_announced_stop : vote_transfer::only_at_stop;
+  return text == announced_stop_text ? vote_transfer::has_announced_stop : vote_transfer::off;
 }
 
 bool has_movable_vote(const raft::configuration& conf, const swim::membership& members) {
-  const auto accepts = [&](node_id id) { return vote_transfer_of(id, members) >= vote_transfer::wants_vote; };
+  const auto accepts = [&](node_id id) { return vote_transfer_of(id, members) != vote_transfer::off; };
   return conf.voters.size() == 1 && conf.outgoing.size() <= 1 &&
          (accepts(conf.voters.front()) || std::ranges::any_of(conf.outgoing, accepts));
 }

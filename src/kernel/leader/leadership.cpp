@@ -17,6 +17,7 @@ constexpr std::chrono::milliseconds claimed_ahead{100};  // runs, before their t
 // These limit one turn. Each duty is an entry of the log. To choose an owner, the leader compares all nodes that have
 // the runner.
 constexpr std::size_t max_duties = 128, max_compared = 65'536;
+constexpr duration greeting_timeout = 5s;  // After this time, a silent member no longer delays a forced rise.
 constexpr std::size_t max_open_rounds = 1'000;
 constexpr duration clocks_period = 10s;  // a clock that stands still is off by more each moment
 }  // namespace
@@ -28,6 +29,7 @@ leadership::leadership(kernel& k, const health_monitor& m, executor& e)
       replica_(k.replica),
       names_(k.names),
       levels_(k.levels),
+      guard_(k.upgrade_guard),
       monitor_(m),
       executor_(e),
       events_(k.events),
@@ -107,7 +109,8 @@ void leadership::admit_leave(node_id id) {
 // ---- duties --------------------------------------------------------------------------------------------------------
 
 instant leadership::next_wake() const {
-  return replica_ && replica_->leading() ? std::min(keeper_.next_wake(), next_) : never;
+  if (!replica_ || !replica_->leading()) return never;
+  return is_below_base_level() ? ctx_.now.steady + duty_period : std::min(keeper_.next_wake(), next_);
 }
 
 void leadership::settle() {
@@ -121,6 +124,7 @@ void leadership::settle() {
     replica_->core().confirm_leadership(id, ctx_.now.steady);
     if (rounds_.size() > max_open_rounds) rounds_.erase(rounds_.begin());
   }
+  if (is_below_base_level()) return force_base_level();
   if (ctx_.now.steady >= next_ || ctx_.now.steady >= keeper_.next_wake()) {
     next_ = ctx_.now.steady + duty_period;
     for (const auto e : keeper_.due(replica_->machine().sessions())) {
@@ -151,7 +155,7 @@ void leadership::propose_duties() {
   const auto& m = replica_->machine();
   job_watch_.on_tags(ctx_.self, members_.self().tags);
   auto look = job_watch_.look(replica_->time());
-  if (m.globals().level >= level_with::job_claims) look.ahead = claimed_ahead;
+  look.ahead = claimed_ahead;
   look.leapt = replica_->untold_leaps();
   for (const auto& c : clocks_.wrong) look.avoided.push_back(c.id);
   const auto max =
@@ -204,7 +208,6 @@ void leadership::reconcile_view() {
 void leadership::reap_members() {
   constexpr std::size_t max_removals = 64;
   const auto& state = replica_->machine();
-  if (state.globals().level < level_with::forgotten_members) return;
   const auto& rules = ctx_.opt->voters;
   const auto now = replica_->lived();
   std::vector<machine::command_body> removals;
@@ -216,6 +219,17 @@ void leadership::reap_members() {
       removals.emplace_back(machine::remove_member{id, false, true});
   }
   if (!removals.empty()) propose(std::move(removals));
+}
+
+// The rise cannot be undone. The only voter of a pair is elected at once, before its old partner could object.
+void leadership::force_base_level() {
+  if (std::max(inherited_, last_duty_) > replica_->core().applied()) return;
+  std::vector<node_id> silent;
+  for (const auto& s : levels_.sightings())
+    if (!guard_.has_greeted(s.member->id)) silent.push_back(s.member->id);
+  links_.keep(silent);
+  const auto is_awaited = [this](node_id id) { return monitor_.down_for(id) < greeting_timeout; };
+  if (std::ranges::none_of(silent, is_awaited) && guard_.obstacles().empty()) reconcile_level();
 }
 
 void leadership::reconcile_level() {
@@ -339,13 +353,11 @@ void leadership::chore() {
   clocks_ = replica_ && replica_->leading() ? look_at_clocks(replica_->core(), ctx_.now, ctx_.opt->clock_rate_error)
                                             : clock_report();
   const auto found = clocks_.condition([this](node_id id) { return names_.of(id); });
-  auto text = sentence_of(found);
-  const bool change = text.empty() != told_clocks_.empty();
-  if (text == told_clocks_ || (!change && ctx_.now.steady < next_clocks_)) return;
+  const bool change = found.has_value() != told_clocks_.has_value();
+  if (found == told_clocks_ || (!change && ctx_.now.steady < next_clocks_)) return;
   next_clocks_ = ctx_.now.steady + clocks_period;
-  std::ignore = members_.set_user(std::string(clocks_key), to_bytes(text), ctx_.now);
   publish_finding("clock_skew", found, members_, ctx_.now);
-  told_clocks_ = std::move(text);
+  told_clocks_ = found;
 }
 
 }  // namespace coterie::engine

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -18,6 +19,7 @@
 #include "kernel/members/levels.hpp"
 #include "kernel/members/names.hpp"
 #include "kernel/members/session.hpp"
+#include "kernel/members/upgrade_guard.hpp"
 #include "swim/membership.hpp"
 
 namespace coterie::engine {
@@ -40,8 +42,8 @@ class leadership final : public leader_calls {
   /// Asks the leader to remove this node. The request must be repeated until the removal is applied.
   void request_leave();
   void admit_leave(node_id) override;
-  /// The next feature level is proposed and not applied yet: who joined now might not support it.
-  bool raises_level() const { return raised_ > replica_->core().applied(); }
+  /// Returns true while a rise is required, or proposed but not applied. A newcomer might not support that level.
+  bool raises_level() const { return is_below_base_level() || raised_ > replica_->core().applied(); }
 
   // ---- sessions ----
   void on_keepalive(node_id from, const wire::keepalive&) override;
@@ -67,6 +69,8 @@ class leadership final : public leader_calls {
   void chore();
 
  private:
+  bool is_below_base_level() const { return replica_->machine().globals().level < base_level; }
+  void force_base_level();
   void expire_clients();
   void revoke_expired_tokens();
   void reconcile_read_lease();
@@ -82,6 +86,7 @@ class leadership final : public leader_calls {
   std::optional<replica>& replica_;
   const names& names_;
   const levels& levels_;
+  const upgrade_guard& guard_;
   const health_monitor& monitor_;
   executor& executor_;
   event_feed& events_;
@@ -90,7 +95,7 @@ class leadership final : public leader_calls {
   job_watch job_watch_;
   view_cut cut_;
   clock_report clocks_;
-  std::string told_clocks_;
+  std::optional<wire::condition> told_clocks_;
   std::map<std::uint64_t, std::vector<session_keeper::waiting>> rounds_;  // renewals that wait for a quorum
   std::map<node_id, log_index> leaves_;  // the removals that this leader has admitted but not applied
   log_index inherited_;                  // the end of the log when this node became the leader
@@ -101,8 +106,5 @@ class leadership final : public leader_calls {
   bool leads_ = false, duties_due_ = false, behind_ = false;
   instant next_ = instant::min(), next_clocks_ = instant::min();
 };
-
-/// The leader gossips the sentence of `clock_skew` under this key, for versions up to 0.6.0.
-inline constexpr std::string_view clocks_key = "clocks";
 
 }  // namespace coterie::engine

@@ -4,7 +4,6 @@
 #include <tuple>
 #include <utility>
 
-#include "kernel/leader/leader_gossip.hpp"
 #include "kernel/leader/tolerance.hpp"
 #include "raft/quorum.hpp"
 
@@ -12,7 +11,7 @@ namespace coterie::engine {
 
 namespace {
 constexpr std::size_t max_callers = 1'000, max_questions = 1'000, max_held_probes = 10'000;
-constexpr std::size_t max_probe_hops = 3;  // after the first voter
+constexpr std::size_t max_probe_hops = 2;  // after the first voter
 constexpr duration question_repeat = 500ms, link_probe_period = 300ms, max_wait_for_quorum = 3s;
 // The leader waits two election timeouts for the voters, within these bounds. Slow disks lengthen the election timeout
 // but do not delay heartbeat responses. The upper bound keeps the result within the 4 s of /health/replaceable.
@@ -67,18 +66,10 @@ bool stop_check::pursue(caller& c) {
   }
   if (!has_quorum || now < c.repeat_at) return false;
   c.repeat_at = now + question_repeat;
-  if (std::exchange(c.leader, k_.replica->leader()) != k_.replica->leader()) c.leader_asked_since = now;
-  const auto waited = now - c.leader_asked_since;
-  // A leader that seems to run the first release is asked only twice, because it closes the connection each time.
-  if (c.leader == k_.ctx.self) {
-    on_question(k_.ctx.self, {c.id});
-  } else if (!runs_first_release(c.leader, k_.members) || waited < 2 * question_repeat) {
-    k_.links.send(c.leader, wire::gate_question{c.id});
-  } else if (waited >= voter_timeout() + question_repeat) {
-    monitor_.refresh_conditions();
-    k_.ctx.reply(c.call, may_stop(monitor_.all_members(), std::nullopt, {}));
-    return true;
-  }
+  if (const auto leader = k_.replica->leader(); leader == k_.ctx.self)
+    on_question(leader, {c.id});
+  else
+    k_.links.send(leader, wire::gate_question{c.id});
   return false;
 }
 
@@ -95,8 +86,8 @@ void stop_check::on_probe(wire::gate_probe p) {
   if (p.route.empty()) {
     for (auto& q : questions_)
       if (q.of_voters.round <= p.round) q.untested.erase({p.one, p.other});
-  } else if (p.one != k_.ctx.self || p.route.front() != p.other || p.route.size() == max_probe_hops) {
-    // Only `one` tests the link. Version 0.5.0 uses the longest route, and would not wait for the test.
+  } else if (p.one != k_.ctx.self || p.route.front() != p.other) {
+    // Only `one` tests the link.
     forward(std::move(p));
   } else if (p.other != k_.ctx.self && held_.size() < max_held_probes) {
     k_.link_checks.test_large_frame(p.other, k_.ctx.now.steady);
@@ -119,11 +110,9 @@ void stop_check::on_question(node_id from, const wire::gate_question& asked) {
   auto& core = k_.replica->core();
   const auto now = k_.ctx.now.steady;
   auto& q = questions_.emplace_back(question{from, asked.id, {core.ask_voters(now), core.last_index().next()}, now});
-  // Older versions do not forward probes, so their links are assumed to work.
-  const auto forwards = [&](node_id id) { return advertises(level_with::link_checks, id, k_.members); };
   for (const auto one : core.conf().voters)
     for (const auto other : core.conf().voters)
-      if (one != other && forwards(one) && forwards(other)) q.untested.emplace(one, other);
+      if (one != other) q.untested.emplace(one, other);
 }
 
 void stop_check::send_link_probes(question& q) {

@@ -29,8 +29,6 @@ class stop_check {
     call_id call;
     std::uint64_t id = 0;
     instant begun, deadline, repeat_at = instant::min();
-    node_id leader{};
-    instant leader_asked_since{};
   };
   /// A question that this node has to answer as the leader.
   struct question {

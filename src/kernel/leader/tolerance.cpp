@@ -69,15 +69,14 @@ fault_tolerance tolerance_of(const health_table& table, const std::function<bool
   return {spare(table.conf, up, {}), spare(table.conf, healthy, broken), std::move(risk)};
 }
 
-std::uint32_t status_may_fail(const health_table& table, const std::optional<vote_report>& from_leader) {
+std::uint32_t status_may_fail(const health_table& table, std::optional<std::uint32_t> leaders_spare_voters) {
   const auto own = tolerance_of(table, lives);
-  if (!from_leader) return own.may_fail;
-  return own.risk.empty() ? from_leader->spare_voters : std::min(from_leader->spare_voters, own.may_fail);
+  if (!leaders_spare_voters) return own.may_fail;
+  return own.risk.empty() ? *leaders_spare_voters : std::min(*leaders_spare_voters, own.may_fail);
 }
 
-wire::replaceable_info may_stop(const health_table& table, const std::optional<probe>& p,
-                                const std::set<link_id>& untested) {
-  const auto is_up = [&](const member_row& m) { return p ? has_passed(m, *p) : m.state == swim::member_state::alive; };
+wire::replaceable_info may_stop(const health_table& table, const probe& p, const std::set<link_id>& untested) {
+  const auto is_up = [&](const member_row& m) { return has_passed(m, p); };
   const auto tolerance = tolerance_of(table, is_up, untested);
   const auto answer = [&](const std::string& why) {
     return wire::replaceable_info{why.empty(), tolerance.may_fail, why};
@@ -87,8 +86,8 @@ wire::replaceable_info may_stop(const health_table& table, const std::optional<p
   std::vector<std::string> missing;
   for (const auto id : table.conf.voters)
     if (!is_up(table[id])) missing.push_back(table[id].name);
-  if (table.transfers_sole_vote && p)
-    return answer(missing.empty() && has_ready_successor(table, *p)
+  if (table.transfers_sole_vote)
+    return answer(missing.empty() && has_ready_successor(table, p)
                       ? ""
                       : table[table.self].name + " is the only voter, and no other member is ready to take its vote");
   const auto voters = table.conf.voters.size();

@@ -26,17 +26,11 @@ struct fault_tolerance {
 fault_tolerance tolerance_of(const health_table&, const std::function<bool(const member_row&)>& is_up,
                              std::set<link_id> untested = {});
 
-/// What the leader gossips about the voters.
-struct vote_report {
-  std::uint32_t spare_voters = 0;  ///< Each node subtracts the impaired voters and unreliable links itself.
-  std::string warning;             ///< The sentence of `address_unreachable`, if any, for versions up to 0.6.0.
-};
 /// Returns the figure that `status` shows. The leader knows best who is up, so this node only subtracts the risks.
-std::uint32_t status_may_fail(const health_table&, const std::optional<vote_report>&);
+std::uint32_t status_may_fail(const health_table&, std::optional<std::uint32_t> leaders_spare_voters);
 
 /// Answers `status --replaceable`. Any one node may stop if neither a stop nor a change of the voters is under way, and
-/// either a voter may fail or a standby is ready to take the only vote. A voter must have passed the probe. If the
-/// leader is too old to probe, a follower answers without one, and counts only the voters that gossip does not suspect.
-wire::replaceable_info may_stop(const health_table&, const std::optional<probe>&, const std::set<link_id>& untested);
+/// either a voter may fail or a standby is ready to take the only vote. A voter must have passed the probe.
+wire::replaceable_info may_stop(const health_table&, const probe&, const std::set<link_id>& untested);
 
 }  // namespace coterie::engine

@@ -23,8 +23,6 @@ std::string transfer_requests::obstacle(node_id to) const {
     return fmt::format("{} has no vote, and only a voter can lead: see coterie cluster voters", name);
   if (has_movable_vote(conf, k_.members)) return "";
   const auto voter = k_.names.of(conf.voters.front());
-  if (vote_transfer_of(conf.voters.front(), k_.members) == vote_transfer::only_at_stop)
-    return fmt::format("{0} has no vote, and the version of {1} transfers it only at a stop: restart {1}", name, voter);
   return fmt::format("{} has no vote: to move the only one, {} must be running with transfer-vote-on-stop", name,
                      voter);
 }

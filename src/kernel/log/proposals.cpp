@@ -65,9 +65,12 @@ result<std::vector<machine::command>> proposals::take_commands(const raft::entry
 }
 
 result<log_index> replica::propose(std::span<machine::command> commands) {
+  auto* rise = get_if<machine::raise_level>(&commands.front().body);
+  if (rise == nullptr && machine_.globals().level < base_level)
+    return fail(errc::unavailable, "the cluster is raising its feature level: try again");
   const auto time = correct_time();
   if (!time) return tl::unexpected(time.error());
-  if (auto* x = get_if<machine::raise_level>(&commands.front().body)) x->leap = time->untold;
+  if (rise != nullptr) rise->leap = time->untold;
   return append(commands, time->stamp);
 }
 

@@ -119,6 +119,7 @@ class replica final : public disk_reader {
   bool unused() const { return !used_ && machine_.members().size() <= 1; }
   const promises& promised() const { return promises_; }
   bool installing() const { return receiving_ && receiving_->committing; }
+  bool is_receiving_snapshot() const { return receiving_.has_value(); }
   /// Returns the node that sent the last snapshot which this replica has installed, or zero.
   node_id snapshot_source() const { return snapshot_source_; }
   /// Returns how long this replica has been stuck, because it needs a snapshot and its disk has no room for one.

@@ -24,9 +24,7 @@ read_id read_state(context& ctx, disk_reader& owner, bytes from, std::uint64_t v
   return id;
 }
 
-state_sender::state_sender(std::uint64_t view, bool notes) : view_(view) {
-  if (notes) noted_.emplace();
-}
+state_sender::state_sender(std::uint64_t view) : view_(view) { noted_.emplace(); }
 
 std::optional<state_sender::chunk> state_sender::read_chunk(context& ctx, disk_reader& owner) {
   reads_.clear();

@@ -25,8 +25,7 @@ class state_sender {
     bool ends_pass = false;
   };
 
-  /// `notes`: the other node knows further passes.
-  state_sender(std::uint64_t view, bool notes);
+  explicit state_sender(std::uint64_t view);
   std::uint64_t view() const { return view_; }
 
   /// Asks the disk for the present chunk, also again. It is there at once when it has no rows.
@@ -59,7 +58,7 @@ class state_sender {
 
   std::uint64_t view_;
   std::size_t passes_ = 1;
-  std::optional<changes> noted_;  // since the view; none = not noted
+  std::optional<changes> noted_;  // since the view; none once too much has changed
   changes sent_;                  // by this pass, unless it is the first
   position at_, behind_;
   chunk chunk_;

@@ -23,7 +23,7 @@ bool replica::start_transfer(node_id to, bool as_leader) {
   if (transfers_.size() >= max_transfers || core_.applied() == log_index(0) || installing()) return false;
   const auto id = ctx_.random.next() | 1;
   freeze(id);
-  transfer t{{id, machine_.globals().level >= level_with::state_passes}, id, 0, as_leader};
+  transfer t{state_sender(id), id, 0, as_leader};
   mark_pass(t);
   t.progress = ctx_.now.steady;
   ctx_.stats.add(as_leader ? "snapshot.sent_started" : "snapshot.relayed");

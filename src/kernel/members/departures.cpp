@@ -10,20 +10,11 @@ namespace coterie::engine {
 namespace {
 constexpr duration shortest_absence = 5s;  // An election, or a false suspicion, takes less.
 constexpr duration catching_up = 20s;      // Gossip compares views at least once in this time.
-
-/// Older versions never forget, so their views would differ from those of the others for as long as they run.
-bool has_older_member(const swim::membership& members) {
-  return std::ranges::any_of(members.everybody(), [](const swim::member& m) {
-    return is_living(m.state) && m.info.protocol_max < level_with::expiring_members;
-  });
-}
 }  // namespace
 
 departures::departures(context& c, links& l, swim::membership& m, const std::optional<replica>& r)
     : ctx_(c), links_(l), members_(m), replica_(r) {
-  members_.may_expire = [this](node_id id) {
-    return (ctx_.opt->gossip_only || (replica_ && registered(id) == nullptr)) && !has_older_member(members_);
-  };
+  members_.may_expire = [this](node_id id) { return ctx_.opt->gossip_only || (replica_ && registered(id) == nullptr); };
 }
 
 const machine::member_record* departures::registered(node_id id) const {
@@ -58,7 +49,7 @@ void departures::watch_majority() {
 void departures::forget_departed() {
   const auto now = ctx_.now.steady, long_ago = now - ctx_.opt->forget_unregistered_after;
   const auto unreachable = members_.unreachable_since(now);
-  if (unreachable.empty() || has_older_member(members_)) return;
+  if (unreachable.empty()) return;
   for (const auto id : unreachable)
     if (const auto* m = registered(id); m != nullptr && m->removed) members_.forget(id);
   if (majority_since_ > long_ago) return;

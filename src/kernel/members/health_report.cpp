@@ -5,16 +5,14 @@
 #include <tuple>
 
 #include "base/big_endian.hpp"
-#include "kernel/abridged.hpp"
 #include "swim/reserved_values.hpp"
 
 namespace coterie::engine {
 
 namespace {
 constexpr std::string_view health_key = "health", full_disk_key = "disk";
-constexpr std::string_view health_warning_key = "warning";  // Version 0.5.0 has this instead of conditions.
-constexpr std::size_t max_health_bytes = 390;               // A datum has at most 400 bytes, including its key.
-constexpr std::size_t observation_bytes = 25;               // id (16), position (8), symptoms (1)
+constexpr std::size_t max_health_bytes = 390;  // A datum has at most 400 bytes, including its key.
+constexpr std::size_t observation_bytes = 25;  // id (16), position (8), symptoms (1)
 
 byte_view current_datum(const swim::member& m, std::string_view key, const swim::membership& members) {
   const auto* datum = is_living(m.state) ? members.datum(m.info.id, key) : nullptr;
@@ -97,22 +95,15 @@ wire::conditions decode_conditions(byte_view rest) {
 
 void publish_conditions(const wire::conditions& all, swim::membership& members, const times& now) {
   members.update_user(swim::conditions_key, as_text(encode_conditions(all)), now);
-  const auto first = all.empty() ? "" : abridged(message_of(all.front()), max_health_bytes);
-  members.update_user(health_warning_key, first, now);
 }
 
 wire::conditions conditions_reported_by(const swim::member& m, const swim::membership& members) {
-  if (const auto* datum = members.datum(m.info.id, swim::conditions_key);
-      datum != nullptr && datum->epoch == m.inc.epoch)
-    return decode_conditions(current_datum(m, swim::conditions_key, members));
-  const auto text = current_datum(m, health_warning_key, members);
-  if (text.empty()) return {};
-  return {wire::make_condition("unclassified", to_text(text), "")};
+  return decode_conditions(current_datum(m, swim::conditions_key, members));
 }
 
 bool has_failing_disk(node_id id, const swim::membership& members) {
   const auto* m = members.find(id);
-  return m != nullptr && std::ranges::any_of(decode_conditions(current_datum(*m, swim::conditions_key, members)),
+  return m != nullptr && std::ranges::any_of(conditions_reported_by(*m, members),
                                              [](const wire::condition& c) { return c.is("disk_failing"); });
 }
 

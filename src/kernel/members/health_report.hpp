@@ -52,7 +52,7 @@ wire::conditions conditions_reported_by(const swim::member&, const swim::members
 /// Returns true if the member, which may be this node, reports the condition `disk_failing`.
 bool has_failing_disk(node_id, const swim::membership&);
 
-/// A nearly full disk has its own gossip key, which the first release reads too.
+/// A nearly full disk has its own gossip key.
 void publish_full_disk(bool is_full, swim::membership&, const times& now);
 bool has_full_disk(node_id, const swim::membership&);
 

@@ -133,6 +133,8 @@ void hellos::on_hello(stream_id id, const swim::hello& h) {
   // First of all, so that it is told why: the rules of genesis drop it too, without a word.
   const bool of_others = h.cluster_known && ctx_.cluster && h.cluster_known != ctx_.cluster;
   const bool of_ours = h.cluster == ctx_.opt->cluster && !of_others && h.id != ctx_.self && !again;
+  const auto level = replica_ ? replica_->machine().globals().level : first_level;
+  if (of_ours && h.protocol_max < base_level && level < base_level) return ignore_old_node(id, h);
   if (of_ours)
     if (auto refusal = too_old(h)) return refuse(id, "hello.outdated", std::move(*refusal));
   const auto* in_log = replica_ ? replica_->machine().member(h.id) : nullptr;
@@ -169,6 +171,7 @@ void hellos::on_hello(stream_id id, const swim::hello& h) {
   if (of_ours) links_.note_start(h.id, h.epoch, h.start);
   if (of_ours && can_vouch_for(id, h)) links_.confirm_start(h.id);
   links_.bind(id, h.id, h.epoch);
+  guard_.on_accepted(h.id);
   if (h.id == ctx_.self && ctx_.cluster) {
     if (const auto to = links_.dialled(id); to && selves_.size() < swim::max_seeds) selves_.insert(*to);
     return links_.hang_up(id);
@@ -228,7 +231,7 @@ void hellos::introduce(const swim::hello& h) {
   out_of_scope_.erase(h.id);
   const bool fits = h.said && h.said->info.id == h.id && h.said->inc.epoch == h.epoch && h.said->info.at == h.advertise;
   if (fits) return members_.on_peer_up(*h.said, ctx_.now);
-  swim::statement s;  // of an older version, which tells its tags later
+  swim::statement s;  // The hello has no statement, so the tags follow by gossip.
   s.info = {.id = h.id,
             .name = h.name,
             .at = h.advertise,
@@ -249,6 +252,21 @@ std::optional<wire::join_answer> hellos::too_old(const swim::hello& h) const {
       fmt::format("{} at {} runs version {}, which is too old for this cluster: it supports level {}, the cluster has "
                   "{}; start it with a newer version",
                   h.name, h.advertise.str(), h.version, h.protocol_max, replica_->machine().globals().level)};
+}
+
+// The sender gets no refusal, which would make a leader step down and a newcomer stop. A node without a cluster still
+// adopts the sender's, so that it does not found a second one.
+void hellos::ignore_old_node(stream_id id, const swim::hello& h) {
+  ctx_.stats.add("hello.outdated");
+  const auto text = fmt::format("the node at {} is ignored, because {} and so does not support level {}",
+                                h.advertise.str(), obstacle_in(h), base_level);
+  ctx_.log(std::exchange(last_refusal_, text) != text ? log_level::warn : log_level::debug, text);
+  const auto* known = replica_ ? replica_->machine().member(h.id) : nullptr;
+  const bool is_out = known != nullptr && known->removed && !replica_->core().conf().contains(h.id);
+  if (genesis_ && h.cluster_known && !h.placeless && !is_out &&
+      (ctx_.cluster || genesis_->on_hello(h, links_.dialled(id), ctx_.now.steady)))
+    guard_.on_old_member(h);
+  links_.mute(id);
 }
 
 // An unchanged clone advertises its original's address. While the earlier start may be running, a later one is

@@ -15,6 +15,7 @@
 #include "kernel/members/crossing.hpp"
 #include "kernel/members/levels.hpp"
 #include "kernel/members/other_clusters.hpp"
+#include "kernel/members/upgrade_guard.hpp"
 #include "swim/genesis.hpp"
 #include "swim/membership.hpp"
 
@@ -28,6 +29,7 @@ class hellos {
     std::optional<swim::genesis>& genesis;
     std::optional<coterie::engine::replica>& replica;
     const coterie::engine::levels& levels;
+    upgrade_guard& guard;
     coterie::engine::crossing& crossing;
     coterie::engine::other_clusters& others;
     coterie::engine::clones& clones;
@@ -39,6 +41,7 @@ class hellos {
         genesis_(p.genesis),
         replica_(p.replica),
         levels_(p.levels),
+        guard_(p.guard),
         crossing_(p.crossing),
         others_(p.others),
         clones_(p.clones) {}
@@ -67,6 +70,7 @@ class hellos {
   bool is_for(const std::vector<std::string>& certified, const swim::hello&) const;
   bool speaks_for_itself(stream_id, const swim::hello&);
   std::optional<wire::join_answer> too_old(const swim::hello&) const;
+  void ignore_old_node(stream_id, const swim::hello&);
   void refuse(stream_id, const char* counter, wire::join_answer);
   void introduce(const swim::hello&);
   std::optional<wire::join_answer> judge(const swim::hello&);
@@ -80,6 +84,7 @@ class hellos {
   std::optional<swim::genesis>& genesis_;
   std::optional<replica>& replica_;
   const levels& levels_;
+  upgrade_guard& guard_;
   crossing& crossing_;
   other_clusters& others_;
   clones& clones_;

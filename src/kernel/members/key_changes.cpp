@@ -13,7 +13,6 @@
 namespace coterie::engine {
 
 namespace {
-constexpr std::uint16_t understood_since = 2;  // feature level
 constexpr std::size_t most_changes = 16, most_tasks = 64;
 constexpr duration gossip_patience = 2s;  // until all members have said which keys they have now
 constexpr duration asked_again = 500ms;
@@ -113,8 +112,6 @@ void key_changes::list_members(change& c) const {
 std::string key_changes::why_not(const swim::member& m, wire::key_change what) const {
   if (m.info.id == ctx_.self) return {};
   if (!is_living(m.state)) return away(what);
-  if (m.info.protocol_max < understood_since)
-    return "its version or the cluster's feature level does not support remote key changes: edit its key file by hand";
   if (keys_of(members_, m.info.id).empty()) return "it has no key file: start it with --key";
   return {};
 }

@@ -1,12 +1,9 @@
 #include "kernel/members/leader_findings.hpp"
 
 #include <cstddef>
-#include <string_view>
-#include <tuple>
+#include <string>
 #include <utility>
 #include <vector>
-
-#include <fmt/format.h>
 
 #include "base/big_endian.hpp"
 #include "kernel/abridged.hpp"
@@ -47,19 +44,6 @@ std::optional<wire::condition> decode_finding(wire::condition_code code, byte_vi
   if (texts.empty()) return std::nullopt;
   return wire::make_condition(code, texts.front().summary, texts.front().remedy, std::move(subjects));
 }
-
-/// Reads the sentence of a leader up to version 0.6.0, whose wording can no longer change.
-wire::condition finding_of_old_leader(wire::condition_code code, const std::string& sentence,
-                                      const swim::membership& members) {
-  std::vector<std::string> subjects;
-  for (const auto& m : members.members())
-    if (sentence.starts_with(m.info.name + " advertises ") ||
-        sentence.find(fmt::format(" clock of {} is ", m.info.name)) != std::string::npos)
-      subjects.push_back(m.info.name);
-  const auto colon = sentence.rfind(": ");
-  return wire::make_condition(code, sentence.substr(0, colon),
-                              colon == std::string::npos ? "" : sentence.substr(colon + 2), std::move(subjects));
-}
 }  // namespace
 
 void publish_finding(wire::condition_code code, const std::optional<wire::condition>& found, swim::membership& members,
@@ -67,18 +51,11 @@ void publish_finding(wire::condition_code code, const std::optional<wire::condit
   members.update_user(code.kind->code, found ? to_text(encode_finding(*found, members)) : "", now);
 }
 
-std::string sentence_of(const std::optional<wire::condition>& found) {
-  return found ? fmt::format("{}: {}", found->summary, found->remedy) : "";
-}
-
-std::optional<wire::condition> finding_of(node_id leader, wire::condition_code code, const std::string& sentence,
-                                          const swim::membership& members) {
+std::optional<wire::condition> finding_of(node_id leader, wire::condition_code code, const swim::membership& members) {
   const auto* member = members.find(leader);
   const auto* datum = members.datum(leader, code.kind->code);
-  if (member != nullptr && datum != nullptr && datum->epoch >= member->inc.epoch)
-    return decode_finding(code, datum->value.view(), members);
-  if (sentence.empty()) return std::nullopt;
-  return finding_of_old_leader(code, sentence, members);
+  if (member == nullptr || datum == nullptr || datum->epoch < member->inc.epoch) return std::nullopt;
+  return decode_finding(code, datum->value.view(), members);
 }
 
 }  // namespace coterie::engine

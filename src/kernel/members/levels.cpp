@@ -1,36 +1,14 @@
 #include "kernel/members/levels.hpp"
 
 #include <algorithm>
-#include <array>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-
-#include "base/big_endian.hpp"
-#include "kernel/members/non_voters.hpp"
 
 namespace coterie::engine {
 
 namespace {
 constexpr std::size_t max_at_once = 64;  // of changed members in a turn
-
-/// The gossip value with which a member that announces a lower level states the one that it supports.
-constexpr std::string_view level_key = "level";
-/// Peers choose their protocols by the announced level, and this is the last one that changed any.
-constexpr feature_level lowest_announced = level_with::shared_cache_stream;
-
-/// Only the member's statement decides this, because its values arrive separately.
-bool raises_level_while_leaving(const swim::member& m) {
-  const auto has_version = [&](std::string_view prefix) { return m.info.version.starts_with(prefix); };
-  return m.state != swim::member_state::left &&
-         std::ranges::any_of(std::array{"0.", "1.0.", "1.1.", "1.2."}, has_version);
-}
-
-feature_level supported_by(const swim::member& m, const swim::membership& members) {
-  const auto* datum = members.datum(m.info.id, level_key);
-  const auto stated = datum != nullptr && datum->epoch == m.inc.epoch ? from_big_endian(datum->value.view()) : 0;
-  return static_cast<feature_level>(std::max<std::uint64_t>(m.info.protocol_max, stated.value_or(0)));
-}
 }  // namespace
 
 std::vector<machine::command_body> next_level(feature_level now, const std::vector<level_sighting>& all) {
@@ -38,17 +16,18 @@ std::vector<machine::command_body> next_level(feature_level now, const std::vect
   std::optional<feature_level> lowest;
   for (const auto& [m, says, key] : all) {
     const auto level = says.value_or(m->level);
-    const bool binds = now >= level_with::signatures && is_set(key) && !is_set(m->key);
+    const bool binds = is_set(key) && !is_set(m->key);
     if ((level != m->level || binds) && changed.size() < max_at_once)
       changed.emplace_back(machine::add_member{m->id, m->name, m->at, level, binds ? key : public_key{}});
     lowest = std::min(lowest.value_or(level), level);
   }
+  if (now < base_level) return {machine::raise_level{std::max(lowest.value_or(base_level), base_level)}};
   if (changed.empty() && lowest && *lowest > now) changed.emplace_back(machine::raise_level{*lowest});
   return changed;
 }
 
 feature_level levels::supported() const {
-  return held_ && replica_ ? replica_->machine().globals().level : ctx_.opt->level;
+  return held_ && replica_ ? std::max(replica_->machine().globals().level, base_level) : ctx_.opt->level;
 }
 
 std::vector<level_sighting> levels::sightings() const {
@@ -64,10 +43,8 @@ std::vector<level_sighting> levels::sightings() const {
     all.push_back({&m, std::nullopt, key != nullptr ? *key : public_key{}});
     if (id == ctx_.self) {
       all.back().says = supported();
-    } else if (seen != nullptr) {
-      // If a member that is down announced a lower level, an older leader has recorded that one.
-      const auto level = supported_by(*seen, members_);
-      if (is_living(seen->state) || level > seen->info.protocol_max) all.back().says = level;
+    } else if (seen != nullptr && is_living(seen->state)) {
+      all.back().says = seen->info.protocol_max;
     }
   }
   return all;
@@ -96,37 +73,22 @@ result<void> levels::has(feature_level needed, bool& for_good) const {
 
 void levels::hold(call_id id, bool hold) {
   held_ = hold;
+  is_hold_inherited_ = false;
   ctx_.log(log_level::info, hold ? "the feature level is held: an upgrade enables no new features until it is released"
                                  : "this node no longer holds the feature level");
   disk_.write({mark_level_held(hold)}, true, nobody{});
-  chore();
+  announce();
   ctx_.reply(id, wire::done{});
 }
 
-// An older leader that leaves no longer counts itself. It would raise the level, and stop before its vote has moved.
-// It leaves only if a member that may vote stays, so non-voters need not prevent that.
-feature_level levels::safe_level() const {
-  const auto now = replica_ ? replica_->machine().globals().level : first_level;
-  auto level = supported();
-  if (now >= level_with::awaited_leaves || ctx_.opt->gossip_only || is_non_voter(ctx_.self, members_)) return level;
-  for (const auto& m : members_.everybody())
-    if (m.info.id != ctx_.self && raises_level_while_leaving(m))
-      level = std::min(level, std::max({m.info.protocol_max, lowest_announced, now}));
-  return level;
-}
-
-void levels::on_member(const swim::event& e) {
-  if (raises_level_while_leaving(e.who) && members_.self().protocol_max == supported()) chore();
-}
-
-void levels::chore() {
-  const auto announced = safe_level();
-  if (announced != members_.self().protocol_max) members_.set_protocol(announced, ctx_.now);
-  members_.update_user(level_key, announced < supported() ? to_text(big_endian(supported())) : "", ctx_.now);
+// A leader of 1.3.0 raises the level by what gossip says, and must not override an old hold during a rolling upgrade.
+void levels::announce() {
+  const auto level = is_hold_inherited_ ? replica_->machine().globals().level : supported();
+  if (level != members_.self().protocol_max) members_.set_protocol(level, ctx_.now);
 }
 
 void levels::on_level() {
-  chore();
+  announce();
   for (const auto& [id, m] : replica_->machine().members())
     if (is_set(m.key)) members_.bind(id, m.key);
   if (replica_->machine().globals().level >= level_with::signatures) members_.demand_proofs(ctx_.now);

@@ -22,15 +22,16 @@ struct level_sighting {
 };
 
 /// What the leader of a state with level `now` should propose: first what changed of members, then, by itself, the next
-/// level.
+/// level. Below `base_level`, the result is always a rise to at least that level.
 std::vector<machine::command_body> next_level(feature_level now, const std::vector<level_sighting>&);
 
 /// What this node says that it supports, and what it sees of the others.
 class levels {
  public:
   levels(context& c, disk_queue& d, swim::membership& m, const std::optional<replica>& r, bool held)
-      : ctx_(c), disk_(d), members_(m), replica_(r), held_(held) {}
+      : ctx_(c), disk_(d), members_(m), replica_(r), held_(held), is_hold_inherited_(held) {}
 
+  /// Returns the level that this node states in its hellos, which is at least `base_level`.
   feature_level supported() const;
   /// Returns a sighting for every member of the registry.
   std::vector<level_sighting> sightings() const;
@@ -42,17 +43,16 @@ class levels {
   void hold(call_id, bool);
   /// The state is there, or has another level: gossip is told what this node supports by it, and whose word counts.
   void on_level();
-  void on_member(const swim::event&);
-  void chore();
 
  private:
-  feature_level safe_level() const;
+  void announce();
 
   context& ctx_;
   disk_queue& disk_;
   swim::membership& members_;
   const std::optional<replica>& replica_;
   bool held_;
+  bool is_hold_inherited_;  // The hold was on the disk at this start, so an older release may have stored it.
 };
 
 }  // namespace coterie::engine

@@ -94,7 +94,7 @@ void link_checks::test_tcp(const swim::member& m, peer& p, observation& seen) {
   if (p.rounds_without_raft == rounds_for_early_test && p.failures == 0 && p.next_connection != never)
     p.next_connection = ctx_.now.steady;
   if (p.failures >= failures_for_fault) seen.add(p.was_greeted ? symptom::no_large_frames : symptom::no_connection);
-  if (m.info.protocol_max < level_with::link_checks || ctx_.now.steady < p.next_connection) return;
+  if (ctx_.now.steady < p.next_connection) return;
   p.next_connection = never;
   connect(m, false);
 }

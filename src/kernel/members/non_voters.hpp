@@ -1,5 +1,5 @@
 // How a member declares that it must not vote. The declaration is a tag, so it arrives together with the news that the
-// member is alive, and older versions forward it. The rules that follow from it are in leader/voters.hpp.
+// member is alive. The rules that follow from it are in leader/voters.hpp.
 #pragma once
 
 #include "machine/types.hpp"

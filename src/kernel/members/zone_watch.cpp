@@ -14,7 +14,7 @@ namespace {
 constexpr duration versions_period = 2s;
 constexpr duration patience = 3 * versions_period;  // until the others have heard of a new leader, and it of them
 constexpr std::size_t max_warning = 380;            // it has to fit into a gossiped datum
-constexpr std::string_view version_key = "zones", warning_key = "zones_differ";
+constexpr std::string_view version_key = "zones";
 }  // namespace
 
 void zone_watch::on_read(zones_in z) {
@@ -39,17 +39,17 @@ void zone_watch::chore() {
                        ctx_.now);
   std::optional<wire::condition> own;
   if (leads) own = early ? warning_ : findings();
-  members_.update_user(warning_key, sentence_of(own), ctx_.now);
   publish_finding("time_zones_differ", own, members_, ctx_.now);
   if (early) return;
-  auto found = finding_of(leader, "time_zones_differ", members_.text_of(leader, warning_key), members_);
+  auto found = finding_of(leader, "time_zones_differ", members_);
   if (found == warning_) return;
   warning_ = std::move(found);
-  const auto now = sentence_of(warning_);
-  if (now.empty())
+  if (!warning_)
     events_.say("zones.agree", {{"version", leaders}});
   else
-    events_.say("zones.differ", {{"version", own_version()}, {"leaders_version", leaders}, {"warning", now}});
+    events_.say("zones.differ", {{"version", own_version()},
+                                 {"leaders_version", leaders},
+                                 {"warning", fmt::format("{}: {}", warning_->summary, warning_->remedy)}});
 }
 
 // The leader reports these findings.

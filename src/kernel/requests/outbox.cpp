@@ -25,10 +25,10 @@ machine::answer full_leader_answer() {
 }
 
 /// The leader replaces an unreadable command with its stand-in. The sender must do so itself if the command is too
-/// large to arrive, or if it stays unanswered, because leaders before version 1.2 drop such commands.
-shared_bytes encode_for_leader(const machine::command& c, bool is_resend) {
+/// large to arrive.
+shared_bytes encode_for_leader(const machine::command& c) {
   auto encoded = wire::encode(c);
-  if (encoded.size() <= wire::max_entry_bytes && (!is_resend || wire::decode_command(encoded.view()))) return encoded;
+  if (encoded.size() <= wire::max_entry_bytes) return encoded;
   return wire::encode(wire::stand_in_for(c));
 }
 }  // namespace
@@ -262,7 +262,7 @@ void outbox::pump(session_epoch session, replica* r, relay_up& up, node_id paren
       }
     }
     auto command = lend(*i);
-    (is_direct ? to_leader : to_parent).push_back(encode_for_leader(command, i->unanswered_sends > 0));
+    (is_direct ? to_leader : to_parent).push_back(encode_for_leader(command));
     take_back(*i, command);
     i->last_sent = now;
     ++i->unanswered_sends;

@@ -27,6 +27,11 @@ class reads {
   std::vector<barriers::wait> take();
   /// Makes the next ask() confirm age(), even if no read is waiting.
   void refresh() { wants_refresh_ = true; }
+  /// Does the same, and returns true if the age is already known.
+  bool confirm() {
+    refresh();
+    return age().has_value();
+  }
   /// One question for all that came together; true when a quorum was asked.
   bool ask();
   /// The answer; false: of no question from here. `again`: when it has to be asked anew.

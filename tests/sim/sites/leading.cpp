@@ -162,13 +162,3 @@ TEST_CASE("the zone that is to lead gets a vote") {
   w.run(3min);
   CHECK(w.term() == before);
 }
-
-TEST_CASE("a leader of an earlier version moves nothing, and a voter of one is not chosen") {
-  auto s = site_world::calm_settings();
-  const bool old_leads = GENERATE(false, true);
-  s.old_nodes = old_leads ? 1 << e : 1 << a | 1 << b;
-  five w(s);
-  w.elect_e();
-  w.run(2min);
-  CHECK(w.leader() == (old_leads ? e : c));
-}

@@ -17,12 +17,6 @@ using std::chrono::milliseconds;
 
 constexpr auto hour = milliseconds(1h);
 
-engine::options with_level(feature_level l) {
-  engine::options o;
-  o.level = l;
-  return o;
-}
-
 /// Every node has the runner of a job that is due each second.
 struct timed : active_nodes {
   std::vector<engine::call_id> runners;
@@ -32,7 +26,8 @@ struct timed : active_nodes {
     o.job_places = 1'000;
     return o;
   }
-  explicit timed(std::size_t n, engine::options o = {}) : active_nodes(n, with_places(std::move(o))) {
+  explicit timed(std::size_t n, engine::options o = {}) : active_nodes(n, with_places(std::move(o))) { prepare(); }
+  void prepare() {
     offer();
     wire::add_job r;
     r.job.id = "tick";
@@ -140,16 +135,12 @@ TEST_CASE("a leader with a wrong clock goes, and jobs go on", "[clocks]") {
 
 TEST_CASE("a log that a released version left with a wrong time finds its way back", "[clocks]") {
   const auto count = GENERATE(1U, 3U);
-  timed w(count, with_level(1));
-  for (std::size_t i = 0; i < count; ++i) w.set_wall(i, 47 * hour);
-  w.run(3s);
-  w.append();
-  REQUIRE(w.off() > 46 * hour);
-  for (std::size_t i = 0; i < count; ++i) w.kill(i);
-  for (std::size_t i = 0; i < count; ++i) w.set_wall(i, 0ms);
-  for (std::size_t i = 0; i < count; ++i) w.exchange(i, newest_level);
+  timed w(count);
+  w.replace_disks(first_level, w.now().wall + 47 * hour, {machine::journal_append{"log", "", {{"t", "m"}}}});
+  for (std::size_t i = 0; i < count; ++i) w.restart(i);
+  if (count > 1) REQUIRE(w.off() > 46 * hour);  // A single node has already corrected it.
   REQUIRE(w.run_until_active());
-  w.offer();
+  w.prepare();
   w.run(5s);
   w.check_goes_on();
   w.append();
@@ -162,16 +153,6 @@ TEST_CASE("a log that a released version left with a wrong time finds its way ba
   REQUIRE(w.run_until_active());
   w.run(5s);
   CHECK(w.log().count == 0);
-}
-
-TEST_CASE("before all have the level, stamps never fall", "[clocks]") {
-  timed w(1, with_level(1));
-  w.set_wall(0, hour);
-  w.run(3s);
-  w.set_wall(0, 0ms);
-  w.append();
-  CHECK(w.off() > 59min);
-  CHECK(w.counted(0, "time.corrected") == 0);
 }
 
 TEST_CASE("the clock of a node alone moves its jobs, and trims nothing", "[clocks]") {

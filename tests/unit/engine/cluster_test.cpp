@@ -222,7 +222,7 @@ TEST_CASE("without a log a hello is judged by the cluster's name and the protoco
                           std::to_string(newest_level) + ": upgrade one of them") == 1);
   REQUIRE(w.counted(0, "hello.refused") == 2);
   // One with a log, and so with a seed list, is no member here.
-  h.protocol_min = h.protocol_max = 1;
+  h.protocol_min = h.protocol_max = base_level;
   h.id = node_id{9, 8};
   h.name = "y";
   h.digest = 5;
@@ -702,8 +702,7 @@ TEST_CASE("a member that moved or changed its name is entered anew") {
   cluster_world w(3);
   const auto i = (*w.leader() + 1) % 3;
   w.say(i, *w.leader(), wire::join_request{w.id(i), "renamed", {"10.0.0." + std::to_string(i + 1), 7400}, w.boot(i)});
-  w.run(100ms);
-  REQUIRE(w[*w.leader()].look().machine->member(w.id(i))->name == "renamed");
+  REQUIRE(w.run_until([&] { return w[*w.leader()].look().machine->member(w.id(i))->name == "renamed"; }, 100ms));
   // It asks to be what it is.
   REQUIRE(w.run_until([&] { return w[*w.leader()].look().machine->member(w.id(i))->name != "renamed"; }));
 }

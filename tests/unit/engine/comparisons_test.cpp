@@ -103,7 +103,7 @@ TEST_CASE("comparisons: a difference is only reported, until a comparison finds 
     CHECK(w.status(i).ready);
     CHECK(w.status(i).may_fail == 1u);
   }
-  // An earlier version reads only this datum, and would count the voter as impaired.
+  // A suspect does not report the difference as a condition of its own.
   const auto& gossip = *w[0].look().members;
   CHECK(engine::conditions_reported_by(*gossip.find(w.id(2)), gossip).empty());
 

@@ -166,18 +166,6 @@ TEST_CASE("a gossip-only node clears its caches if it has missed a member's whol
   CHECK((w.clears(cache) > clears_in_partition) == has_missed);
 }
 
-TEST_CASE("gossip-only nodes forget nobody while an older version runs") {
-  departure_world w(3, forgetting_soon(true));
-  w.exchange(1, level_with::expiring_members - 1);
-  const auto id = w.id(2);
-  w.kill(2);
-  w.run(2 * forgetting_time);
-  CHECK(refusal(w.ask(0, wire::remove_node{"c"})) == errc::unavailable);
-  CHECK(w.knows(0, id));
-  w.exchange(1, level_with::expiring_members);
-  CHECK(w.run_until([&] { return !w.knows(0, id); }, 2 * forgetting_time));
-}
-
 // ---- gossip's values -----------------------------------------------------------------------------------------------
 
 TEST_CASE("departed members make room in gossip, and a lack of room is reported") {

@@ -60,10 +60,8 @@ TEST_CASE("with slow disks, the replaceable check names a missing voter before t
   }
 }
 
-TEST_CASE("a leader that comes after a long election is asked, though gossip has not told its version") {
-  engine::options o;
-  o.level = first_level;
-  gate_world w(3, o);
+TEST_CASE("a leader that comes after a long election is asked, though gossip has not told of it") {
+  gate_world w(3);
   const auto silent = *w.leader(), asks = (silent + 1) % 3;
   bool anybody_wins = false;
   w.way = [](std::size_t, std::size_t) { return 1h; };

@@ -385,7 +385,7 @@ TEST_CASE("a restarted founder does not wait for a founder that has left") {
   CHECK(w.warnings(w.other).empty());
 }
 
-TEST_CASE("the leader's findings travel as fields, and as the sentences of version 0.6.0") {
+TEST_CASE("the leader's findings travel as fields") {
   health_world w(3);
   w.run(5s);
   w.set_wall(w.one, 1h);
@@ -394,16 +394,9 @@ TEST_CASE("the leader's findings travel as fields, and as the sentences of versi
   const auto found = w.condition(w.other, "clock_skew").value();
   CHECK(found.subjects == std::vector{w.name(w.one)});
   const auto& gossip = *w[w.other].look().members;
-  CHECK(engine::finding_of(w.id(w.lead), "clock_skew", "another wording", gossip) == found);
-
-  // A member that has gossiped no fields stands in for an older leader.
-  const auto sentence = gossip.text_of(w.id(w.lead), "clocks");
-  CHECK(sentence ==
-        fmt::format("the clock of {} is 3600 s ahead: correct the time; no jobs run on a node whose clock is wrong",
-                    w.name(w.one)));
-  CHECK(engine::finding_of(w.id(w.one), "clock_skew", sentence, gossip) == found);
-  CHECK(engine::finding_of(w.id(w.one), "address_unreachable", "b advertises h:1, but: fix", gossip) ==
-        wire::make_condition("address_unreachable", "b advertises h:1, but", "fix", {"b"}));
+  CHECK(found.summary == fmt::format("the clock of {} is 3600 s ahead", w.name(w.one)));
+  CHECK(engine::finding_of(w.id(w.lead), "clock_skew", gossip) == found);
+  CHECK_FALSE(engine::finding_of(w.id(w.one), "clock_skew", gossip));
 
   w.set_wall(w.one, 0ms);
   w.repair();

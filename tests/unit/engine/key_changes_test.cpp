@@ -12,10 +12,9 @@ using wire::key_change;
 
 namespace {
 
-engine::options with_encryption(enum engine::encryption e, feature_level level = newest_level) {
+engine::options with_encryption(enum engine::encryption e) {
   engine::options o;
   o.encryption = e;
-  o.level = level;
   return o;
 }
 
@@ -110,24 +109,10 @@ TEST_CASE("a key that some lack is used when that is wanted, and one in use is n
   CHECK_THAT(w.all(0, key_change::remove, "old"), ContainsSubstring("nothing: the key old is in use on c"));
 }
 
-TEST_CASE("keys go only where they are encrypted, and to versions that know what to do") {
-  SECTION("without encryption") {
-    keyed w(with_encryption(engine::encryption::none));
-    CHECK_THAT(w.all(0, key_change::install, "new"), ContainsSubstring("done, refused: the connection to it is not"));
-    CHECK(w.files[1].size() == 1);
-    w.say(0, 1, wire::key_order{7, {key_change::install, secret_text("new"), ""}});
-    CHECK(w.files[1].size() == 1);
-  }
-  SECTION("an older version") {
-    keyed w(with_encryption(engine::encryption::of_all, 1));
-    for (const std::size_t i : {0, 1}) {
-      w.exchange(i, 2);
-      w.say_keys(i);
-      REQUIRE(w.run_until_active());
-    }
-    w.run(2s);
-    CHECK(w.all(0, key_change::install, "new") ==
-          "done, done, refused: its version or the cluster's feature level does not support remote key changes: edit "
-          "its key file by hand");
-  }
+TEST_CASE("keys go only where they are encrypted") {
+  keyed w(with_encryption(engine::encryption::none));
+  CHECK_THAT(w.all(0, key_change::install, "new"), ContainsSubstring("done, refused: the connection to it is not"));
+  CHECK(w.files[1].size() == 1);
+  w.say(0, 1, wire::key_order{7, {key_change::install, secret_text("new"), ""}});
+  CHECK(w.files[1].size() == 1);
 }

@@ -125,7 +125,7 @@ TEST_CASE("a member that nobody reaches makes nobody far") {
   CHECK(rated(table, a).latency == 45ms);
 }
 
-TEST_CASE("a slow disk, or an earlier version, is unfit to take over") {
+TEST_CASE("a slow disk, or a missing report, is unfit to take over") {
   auto table = five();
   table.members[e].slow_sync = 30ms;
   table.members[a].slow_sync = 129ms;

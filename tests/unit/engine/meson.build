@@ -60,6 +60,7 @@ sources = files(
   'tokens_test.cpp',
   'transfer_test.cpp',
   'unreadable_test.cpp',
+  'upgrade_guard_test.cpp',
   'views_test.cpp',
   'vote_moves_test.cpp',
   'voters_test.cpp',

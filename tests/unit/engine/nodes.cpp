@@ -6,6 +6,8 @@
 
 #include "base/overloaded.hpp"
 
+#include "support/old_log.hpp"
+
 namespace coterie::test {
 
 nodes::nodes(std::size_t n, engine::options o) : common_(std::move(o)) {
@@ -160,6 +162,15 @@ void nodes::kill(std::size_t i) {
 void nodes::wipe(std::size_t i) {
   kill(i);
   list_[i].disk = {};
+}
+
+void nodes::replace_disks(feature_level level, wall_time stamp, std::vector<machine::command_body> commands) {
+  old_log log{{}, level, stamp, std::move(commands)};
+  for (std::size_t i = 0; i < size(); ++i) {
+    kill(i);
+    log.founders.push_back({old_id(i), name(i), address_of(i), {}});
+  }
+  for (std::size_t i = 0; i < size(); ++i) list_[i].disk = log.disk_of(i);
 }
 
 void nodes::move(std::size_t i, address to, std::vector<address> seeds) {

@@ -119,6 +119,10 @@ class nodes {
   void kill(std::size_t i);
   /// It is down, and its disk is another, empty one.
   void wipe(std::size_t i);
+  /// Kills all nodes, and gives them the disks of a cluster at an old level (support/old_log.hpp).
+  void replace_disks(feature_level, wall_time stamp, std::vector<machine::command_body> commands = {});
+  /// Returns the id that a node has on such a disk.
+  static node_id old_id(std::size_t i) { return {1'000, 2 * i + 1}; }
   /// It is down, and starts at another address next time; with other seeds when some are given.
   void move(std::size_t i, address to, std::vector<address> seeds = {});
   /// It is down, and has other settings next time.

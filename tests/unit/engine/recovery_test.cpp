@@ -128,7 +128,7 @@ TEST_CASE("of a log that has lost records the entries that lead on from the stat
   drop(image.meta, "0/applied");
   image.state.clear();
   const auto whole = recover(image, hi, lo, false)->state.log.entries;
-  REQUIRE(whole.size() == 7);
+  REQUIRE(whole.size() == 6);
   const auto entries_with = [&](const disk::image& i) {
     const auto r = salvage(i);
     REQUIRE(r);

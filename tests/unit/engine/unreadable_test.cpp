@@ -52,16 +52,6 @@ TEST_CASE("an unreadable write is refused with its reason at any node, and uses 
   CHECK(w.same_state());
 }
 
-TEST_CASE("an unreadable write is refused under a leader that drops it, as version 1.1 does") {
-  active_nodes w(3);
-  client_session client(w);
-  w.lose = [](std::size_t, std::size_t, const wire::peer_message& m) {
-    const auto* f = get_if<wire::forward>(&m);
-    return f != nullptr && !wire::decode_command(f->commands.front().view());
-  };
-  CHECK(refusal(client.write(w, (*w.leader() + 1) % 3, wire::client_results{long_name()})) == errc::bad_name);
-}
-
 TEST_CASE("the leader omits its own unreadable command, and applies no proposal that was overwritten") {
   std::vector<engine::action> actions;
   engine::context ctx;

@@ -127,7 +127,7 @@ TEST_CASE("an expected founder abstains unless it sees exactly the expected node
     REQUIRE(n.g.on_hello(n.from(2), at(3), n.now));
     CHECK(n.says("lead to 2 nodes"));
   }
-  SECTION("a node without the count, such as one of 0.4.0") {
+  SECTION("a node without the count") {
     n.see({1, 2, 3});
     auto old = n.from(3);
     old.expect = 0;

@@ -59,7 +59,7 @@ void check_node(const looked_at& l, ms patience, findings& all) {
     const auto value = fmt::format("{} {}", s.node, s.ready ? "is active and ready" : state_phrase(render::to_json(s)));
     if (s.warnings.empty())
       all.push_back({"node", s.ready ? verdict::ok : verdict::warning, value, s.ready ? "" : "see coterie status"});
-    for (const auto& c : conditions_of(s))
+    for (const auto& c : s.conditions)
       all.push_back({c.is("several_clusters") ? "clusters" : "node", verdict_of(c.level),
                      fmt::format("{}: {} [{}]", value, c.summary, c.code),
                      c.remedy.empty() ? "see coterie status" : c.remedy});

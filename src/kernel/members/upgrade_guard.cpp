@@ -1,0 +1,83 @@
+#include "kernel/members/upgrade_guard.hpp"
+
+#include <algorithm>
+#include <string_view>
+
+#include <fmt/format.h>
+
+#include "base/level.hpp"
+#include "wire/conditions.hpp"
+
+namespace coterie::engine {
+
+namespace {
+// In this time, a node that was merely down during the rise hears from its leader.
+constexpr duration exit_delay = 3s;
+constexpr std::size_t max_old_members = 64;
+
+/// Such a version keeps serving below `base_level`, and never forces the rise.
+bool is_older_release(std::string_view version) { return version.starts_with("0.") || version.starts_with("1."); }
+bool is_previous_release(std::string_view version) { return version.starts_with("1.3."); }
+
+std::string describe_hold(std::string_view name) { return fmt::format("{} holds the feature level", name); }
+}  // namespace
+
+std::string obstacle_in(const swim::hello& h) {
+  return is_previous_release(h.version) ? describe_hold(h.name) : fmt::format("{} runs version {}", h.name, h.version);
+}
+
+void upgrade_guard::on_old_member(const swim::hello& h) {
+  if (old_members_.size() < max_old_members || old_members_.contains(h.id)) old_members_[h.id] = obstacle_in(h);
+}
+
+// Gossip may understate a member's level, but never overstates it.
+bool upgrade_guard::has_greeted(node_id id) const {
+  if (id == ctx_.self) return true;
+  return all_.members.lives(id) && (all_.links.up(id) || all_.members.find(id)->info.protocol_max >= base_level);
+}
+
+bool upgrade_guard::runs_beside_older_member() const {
+  return std::ranges::any_of(all_.replica->machine().members(), [this](const auto& m) {
+    return all_.members.lives(m.first) && is_older_release(all_.members.find(m.first)->info.version);
+  });
+}
+
+// While an older release runs, this is a rolling upgrade, which overrides neither a hold nor a member that is down.
+std::vector<std::string> upgrade_guard::obstacles() const {
+  std::vector<std::string> found;
+  found.reserve(old_members_.size());
+  for (const auto& [id, description] : old_members_) found.push_back(description);
+  if (!runs_beside_older_member()) return found;
+  for (const auto& [id, m] : all_.replica->machine().members()) {
+    if (m.removed || m.level >= base_level || old_members_.contains(id)) continue;
+    const auto* running = all_.members.lives(id) ? &all_.members.find(id)->info : nullptr;
+    if (running != nullptr && !is_older_release(running->version)) {
+      if (running->protocol_max < base_level) found.push_back(describe_hold(m.name));
+    } else if (!has_greeted(id)) {
+      found.push_back(fmt::format("{} is unreachable and not known to support that level", m.name));
+    }
+  }
+  return found;
+}
+
+// An old member that has missed the rise also greets this node, so only a current state proves that there was none.
+bool upgrade_guard::may_be_behind() const {
+  if (all_.confirm_state()) return false;
+  if (all_.replica->leader() || all_.replica->is_receiving_snapshot()) return true;
+  return all_.replica->machine().member(ctx_.self) == nullptr && !all_.links.connected().empty();
+}
+
+void upgrade_guard::chore() {
+  if (!all_.replica) return;
+  if (all_.replica->machine().globals().level >= base_level) return old_members_.clear();
+  const auto found = obstacles();
+  const auto now = ctx_.now.steady;
+  blocked_since_ = found.empty() || may_be_behind() ? never : std::min(blocked_since_, now);
+  if (blocked_since_ == never || now - std::max(blocked_since_, ctx_.resumed) < exit_delay) return;
+  ctx_.halt(node_end::failed,
+            fmt::format("this node was upgraded too early, because its cluster has not reached feature level {} ({}): "
+                        "run version 1.3.0 until it has, or stop all nodes and upgrade them together",
+                        base_level, wire::some_names(found)));
+}
+
+}  // namespace coterie::engine
