@@ -94,10 +94,10 @@ if scripts.length() > 0 and is_variable('coterie_command')
       priority: script in slow_scripts + ['queues.py', 'stored.py'] ? 1 : 0, # they take longest
     )
   endforeach
-  test('integration_upgrade', files('upgrade.py'), args: 'newest', suite: 'integration',
+  test('integration_upgrade', files('upgrade.py'), suite: 'integration',
     env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 300, priority: 1)
-  test('long_upgrade', files('upgrade.py'), args: 'older', suite: 'long',
-    env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 1200)
+  test('integration_early_upgrade', files('early_upgrade.py'), suite: 'integration',
+    env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 300, priority: 1)
   test('integration_older_departures', files('older_departures.py'), suite: 'integration',
     env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 300)
   foreach script : ['churn.py', 'route_memory.py']
