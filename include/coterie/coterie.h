@@ -53,7 +53,7 @@ enum coterie_code {
 const char* coterie_why(void);
 /* Returns the name of a coterie_code as a static string, such as "ok" or "no_quorum", or "unknown". */
 const char* coterie_code_name(int code);
-/* Returns the version of the loaded library as a static string, such as "1.3.0". */
+/* Returns the version of the loaded library as a static string, such as "2.0.0". */
 const char* coterie_version(void);
 
 /* One element of a call's result, or one event for a callback. Each function documents what the members mean. `name`

@@ -41,15 +41,9 @@ inline constexpr feature_level lock_guards = 3;
 inline constexpr feature_level kv = 3;
 /// Journals may allow longer messages.
 inline constexpr feature_level long_entries = 3;
-/// Journals have named consumers, and readers without a cursor.
-inline constexpr feature_level journal_consumers = 3;
-/// Hosts answer questions.
-inline constexpr feature_level questions = 3;
 
 /// Homes have stored format 7.
 inline constexpr feature_level format_7 = 4;
-/// Votes follow who is there, and a gate says who may go.
-inline constexpr feature_level moving_votes = 4;
 /// Members that are gone for good lose their place.
 inline constexpr feature_level forgotten_members = 4;
 /// Fences stay above those of a cluster that a member comes from.
@@ -70,8 +64,6 @@ inline constexpr feature_level queues = 4;
 inline constexpr feature_level kv_on_disk = 4;
 /// The kv store has steps, counters, and values that end at a time.
 inline constexpr feature_level kv_steps = 4;
-/// What changed while a state was sent follows it.
-inline constexpr feature_level state_passes = 4;
 /// A job follows another's success, a runner is told of its failure, and its last success is known.
 inline constexpr feature_level job_outcomes = 4;
 /// Tokens of the HTTP API.
@@ -89,8 +81,6 @@ inline constexpr feature_level atomic_queue_drops = 5;
 inline constexpr feature_level queue_quotas = 5;
 /// Applications that use the HTTP API have sessions of their own.
 inline constexpr feature_level client_sessions = 5;
-/// Client caches have leases, which invalidations wait for.
-inline constexpr feature_level cache_leases = 5;
 /// Queue names may contain hyphens.
 inline constexpr feature_level queue_hyphens = 5;
 /// Queues have controls, results, bulk changes and handler timeouts, and isolate entries that fail.
@@ -100,8 +90,6 @@ inline constexpr feature_level cross_service_transactions = 5;
 
 /// Data directories have stored format 9.
 inline constexpr feature_level format_9 = 6;
-/// Nodes test their links, and gossip their problems.
-inline constexpr feature_level link_checks = 6;
 /// Narrowing a token revokes the client sessions that were opened with it.
 inline constexpr feature_level token_revocation = 6;
 /// A keyed write can be resent in a later session, because the state records how recent its forgotten keys are.
@@ -139,8 +127,6 @@ inline constexpr feature_level delivery_options = 7;
 inline constexpr feature_level aborted_cancellations = 7;
 /// Replacing a job keeps its next time unless its schedule changes.
 inline constexpr feature_level kept_next_times = 7;
-/// Caches that have no digest of their own in gossip share one stream of invalidations.
-inline constexpr feature_level shared_cache_stream = 7;
 /// A cluster that feeds an index issues journal ids from a range of its own.
 inline constexpr feature_level own_id_ranges = 7;
 
@@ -159,14 +145,10 @@ inline constexpr feature_level lapsed_closes = 8;
 inline constexpr feature_level format_12 = 9;
 /// Tokens record when they were added, and an expired one makes room for a new one.
 inline constexpr feature_level token_lifetimes = 9;
-/// Gossip forgets departed members that no registry has.
-inline constexpr feature_level expiring_members = 9;
 /// The registry forgets reaped members first, and then the oldest removal.
 inline constexpr feature_level ordered_removals = 9;
 /// An operator can drop the cursors of named instances that no longer run.
 inline constexpr feature_level pruned_instances = 9;
-/// A leader raises no level while a member that leaves still runs.
-inline constexpr feature_level awaited_leaves = 9;
 
 /// Data directories have stored format 13.
 inline constexpr feature_level format_13 = 10;
