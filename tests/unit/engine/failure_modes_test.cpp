@@ -229,6 +229,7 @@ TEST_CASE("blocked TCP between the leader and a voter moves the leadership too, 
 
 TEST_CASE("a jump of every clock neither ends nor extends a lease or the TTL of a key") {
   failing_nodes w;
+  w.run(10ms);  // The stamp of a new cluster's first entry is not trusted, so the key needs a later one.
   const auto hold = w.call(w.victim, w.acquire);
   w.wait_for<wire::lock_granted>(hold);
   const auto waiter = w.call(w.other, w.acquire);
