@@ -21,7 +21,7 @@ def other_history(node: ScriptedNode) -> None:
 
 @rule("Feed an index", "A replay returns negative positions unchanged")
 def negative_position(node: ScriptedNode) -> None:
-    node.on(STEP, when(lambda request: request.after == "5", ok(items=[], after=-8, behind=1), hold))
+    node.on(STEP, when(lambda request: request.after == "5", ok(items=[], after=-8, behind=1, history=1), hold))
     feed = node.connect().index_feed(name="j", limit=10, position=5)
     node.wait(STEP, after="-8")
     equal(feed.index_progress()["position"], 7)
@@ -30,8 +30,8 @@ def negative_position(node: ScriptedNode) -> None:
 @rule("Feed an index", "A replay continues after an error of the index")
 def error_in_replay(node: ScriptedNode) -> None:
     entry = {"id": 9, "journal": "j", "created": EPOCH, "type": "t", "message": "m"}
-    replies = when(lambda request: request.after == "-8", ok(items=[entry], after=-10, behind=1), hold)
-    node.on(STEP, when(lambda request: request.after == "5", ok(items=[], after=-8, behind=1), replies))
+    replies = when(lambda request: request.after == "-8", ok(items=[entry], after=-10, behind=1, history=1), hold)
+    node.on(STEP, when(lambda request: request.after == "5", ok(items=[], after=-8, behind=1, history=1), replies))
     feed = node.connect(on_error=True).index_feed(name="j", limit=10, position=5)
     feed.take().finish(outcome="throw", reason="the disk is full")
     node.wait(STEP, after="-6")

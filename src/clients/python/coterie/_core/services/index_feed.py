@@ -94,8 +94,7 @@ class IndexLoop:
             return False
 
         def is_current() -> bool:
-            history = reply.json.get("history", self._history)
-            return (self._is_verified and self._history in (None, history)
+            return (self._is_verified and self._history == reply.json["history"]
                     and self._served == self._requested
                     and self.progress.position >= reply.json["last"])
 
@@ -157,7 +156,7 @@ class IndexLoop:
             self._show(state="catching_up", behind=len(step["items"]) + step["behind"])
             await self._invoke("add", [parse(Entry, item) for item in step["items"]])
         self._position, self._is_verified, self._was_rebuilt = step["after"], True, False
-        self._history = step.get("history")
+        self._history = step["history"]
         last_id = max(step["after"], -step["after"] - 1)  # A replay may have negative positions.
         self._show(state="catching_up" if step["behind"] else "current", position=last_id,
                    behind=step["behind"], error=None)
