@@ -53,7 +53,7 @@ std::string condition_lines(const json& c) {
   const auto severity = text_at(c, "severity"), code = text_at(c, "code"), remedy = text_at(c, "remedy");
   const auto tone = severity == "critical" ? colour::red : severity == "notice" ? colour::none : colour::yellow;
   const auto label = severity + ": ";
-  return wrapped(label, text_at(c, "summary") + (code.empty() ? "" : " [" + code + "]"), tone) +
+  return wrapped(label, text_at(c, "summary") + " [" + code + "]", tone) +
          (remedy.empty() ? "" : wrapped_remedy(label.size(), remedy));
 }
 
