@@ -130,7 +130,7 @@ void poll_session(exchange& x) {
   x.ask(std::move(poll), [&x](const wire::client_state& s) {
     auto j = json_of_state(x, s);
     j["tickets"] = tickets_of(s.deliveries);
-    j["ends_overdue_work"] = true;
+    j["ends_overdue_work"] = true;  // The TypeScript client of 1.3.0 reads this.
     auto& work = j["work"] = json::array();
     for (const auto& notice : s.overdue) work.push_back(delivery_of(notice));
     for (const auto& [runner, run, params] : s.runs) {

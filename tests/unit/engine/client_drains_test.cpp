@@ -112,7 +112,7 @@ TEST_CASE("client drains: a run with rerun_if_lost that fails during the drain i
   CHECK(c.first_run().what == (rerun_if_lost && drain != "none" ? machine::outcome::lost : machine::outcome::failed));
 }
 
-TEST_CASE("client drains: the run of an older client is left alone, because its drain time is unknown") {
+TEST_CASE("client drains: a run is left alone if its client does not report the end of its drain") {
   job_world w(3);
   stuck_client c(w);
   c.has_stopped.reset();

@@ -66,7 +66,7 @@ TEST_CASE("a request to all instances names those that stop or stay silent") {
   CHECK(w.results(id) == instance_results{{"x", wire::answer_kind::gone}, {"y", wire::answer_kind::late}});
 }
 
-TEST_CASE("a request to all instances accepts the single reply of an earlier version") {
+TEST_CASE("a request to all instances accepts a single reply for the whole node") {
   answering_cluster w;
   std::uint64_t number = 0;
   w.lose = [&](std::size_t, std::size_t, const wire::peer_message& m) {

@@ -89,8 +89,8 @@ class Instance(InstanceFacts):
     """The running copy of your application that this client represents.
 
     Each method registers the instance. Except for `ready` and `accepting_requests`, it raises
-    BadArgument if sessions are disabled, and Unavailable if the cluster does not support them. A
-    forked child inherits neither the registration nor the listeners.
+    BadArgument if sessions are disabled, and Unavailable at a gossip-only node. A forked child
+    inherits neither the registration nor the listeners.
     """
 
     async def register(self) -> None:
