@@ -170,3 +170,24 @@ def test_a_timed_out_attempt_ends_before_its_retry(python: Start, queue: str, tm
             signal.pause()""")
     python("-m", "coterie.tasks", "billing", f"--queue={queue}", "--concurrency=2", cwd=tmp_path)
     assert call(queue, "charge").get(PATIENCE) is False
+
+
+def test_a_child_flushes_its_files_and_waits_for_its_threads(python: Start, queue: str, tmp_path: pathlib.Path) -> None:
+    (tmp_path / "audit.py").write_text("""if True:
+        import threading
+        from coterie.tasks import task
+
+        trail = open("trail", "a")
+
+        def write_at_exit():
+            threading.main_thread().join()
+            trail.write(" thread")
+
+        @task(name="record")
+        def record():
+            trail.write("task")
+            threading.Thread(target=write_at_exit).start()""")
+    worker = python("-m", "coterie.tasks", "audit", f"--queue={queue}", "--concurrency=1", cwd=tmp_path)
+    call(queue, "record").get(PATIENCE)
+    worker.terminate()
+    assert worker.wait(PATIENCE) == 0 and (tmp_path / "trail").read_text() == "task thread"

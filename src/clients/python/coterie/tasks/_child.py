@@ -139,32 +139,30 @@ def _channel_at(descriptor: int) -> Channel:
 
 
 @contextlib.contextmanager
-def exiting_child(is_fork: bool) -> Iterator[None]:
-    """Runs the child's own exit handlers after the block, and then ends the process.
+def exiting_child() -> Iterator[None]:
+    """Runs the exit handlers that are registered inside the block, and then ends the process.
 
-    A fork also has the worker's handlers. They could delete what the worker still uses, and so
-    could their objects' finalizers after atexit._clear(). Handlers run in reverse order, so the
-    exit precedes them.
+    The worker's handlers could delete what it still uses, and so could their objects' finalizers
+    after atexit._clear(). Handlers run in reverse order, so the exit precedes those of the worker.
     """
     error = None
 
     def finish_reporting() -> None:
         try:
             close_at_exit()
-            if sentry := sys.modules.get("sentry_sdk"):  # A fork skips its exit handler.
+            if sentry := sys.modules.get("sentry_sdk"):  # Its own handler belongs to the worker.
                 sentry.flush()
             logging.shutdown()
         finally:
             exit_now(error)
 
-    if is_fork:
-        atexit.register(finish_reporting)
+    atexit.register(finish_reporting)
     try:
         yield
     except BaseException as raised:
         error = raised
     atexit._run_exitfuncs()
-    finish_reporting()
+    finish_reporting()  # A task has cleared the handlers.
 
 
 def _listen(channel: Channel, tasks: queue.SimpleQueue[RemoteTask | None]) -> None:

@@ -104,7 +104,8 @@ def run(worker_class: type[TaskWorker], options: Mapping[str, Any], *,
         logging.basicConfig(level=level or "INFO",
                             format="%(asctime)s %(levelname)s %(name)s: %(message)s")
     if descriptors:
-        worker._serve_in_child(descriptors, is_fork=False)
+        worker._serve_in_child(descriptors)
+        sys.exit()
     worker._relaunch = relaunch
     if pool and not relaunch:
         worker._before_fork()

@@ -203,7 +203,7 @@ class TaskWorker:
     def _start_fork_server(self, pool: ProcessPool) -> None:
         self._before_fork()
         logs = LogForwarding()
-        server = ForkServer(self._relaunch or self._serve_in_child)
+        server = ForkServer(self._relaunch or exiting_child()(self._serve_in_child))
         self._cleanup.callback(server.close)
         self._new_runner = functools.partial(PoolRunner, pool, server, logs, self._stopping)
 
@@ -324,15 +324,14 @@ class TaskWorker:
             except Error as error:
                 log.warning("cannot raise the attempts of queue %s: %s", name, error)
 
-    def _serve_in_child(self, descriptors: Sequence[int], *, is_fork: bool = True) -> None:
-        """Runs the tasks of the worker that has started this process, and then ends the process."""
-        with exiting_child(is_fork):
-            try:
-                self._middleware = middleware()
-                serve_tasks(descriptors, lambda delivery, wait_for_stop: execute(
-                    delivery, self._find_handler, self._run_task, wait_for_stop))
-            finally:
-                self._after_last_task()
+    def _serve_in_child(self, descriptors: Sequence[int]) -> None:
+        """Runs the tasks of the worker that has started this process."""
+        try:
+            self._middleware = middleware()
+            serve_tasks(descriptors, lambda delivery, wait_for_stop: execute(
+                delivery, self._find_handler, self._run_task, wait_for_stop))
+        finally:
+            self._after_last_task()
 
     # ---- supervising
 
