@@ -191,3 +191,13 @@ def test_a_child_flushes_its_files_and_waits_for_its_threads(python: Start, queu
     call(queue, "record").get(PATIENCE)
     worker.terminate()
     assert worker.wait(PATIENCE) == 0 and (tmp_path / "trail").read_text() == "task thread"
+
+
+def test_a_child_gets_the_variables_that_a_wrapper_has_removed(python: Start, queue: str, tmp_path: pathlib.Path) -> None:
+    """opentelemetry-instrument works like this."""
+    (tmp_path / "sitecustomize.py").write_text("import os, sys; sys.secret = os.environ.pop('SECRET'); os.environ['PYTHONPATH'] = ''")
+    (tmp_path / "wrapped.py").write_text("import sys, coterie.tasks; coterie.tasks.task(name='secret')(lambda: sys.secret)")
+    worker = python("-m", "coterie.tasks", "wrapped", f"--queue={queue}", "--concurrency=1", cwd=tmp_path,
+                    env={**os.environ, "SECRET": "a=b", "PYTHONPATH": f"{tmp_path}:{os.environ['PYTHONPATH']}"})
+    read_until(worker, "ready for tasks")
+    assert call(queue, "secret").get(PATIENCE) == "a=b"

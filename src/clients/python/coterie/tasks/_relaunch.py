@@ -7,6 +7,7 @@ whatever a script such as `manage.py` does before it calls the command.
 
 from __future__ import annotations
 
+import contextlib
 import os
 import signal
 import sys
@@ -21,7 +22,7 @@ class Relaunch:
     def __init__(self) -> None:
         self._arguments = [sys.executable, *_interpreter_arguments()]
         self._directory = os.getcwd()
-        self._environment = dict(os.environ)
+        self._environment = _initial_environment()
 
     def __call__(self, descriptors: Sequence[int]) -> NoReturn:
         """Replaces the calling process, which is a new child of the fork server."""
@@ -40,6 +41,21 @@ def take_descriptors() -> list[int]:
     for descriptor in descriptors:
         os.set_inheritable(descriptor, False)
     return descriptors
+
+
+def _initial_environment() -> dict[str, str]:
+    """Restores the variables that the process has changed or removed since its start.
+
+    For example, opentelemetry-instrument removes itself from PYTHONPATH. The others remain, because
+    setting the process's title can erase the initial ones.
+    """
+    environment = dict(os.environ)
+    with contextlib.suppress(OSError), open("/proc/self/environ", "rb") as file:
+        for entry in os.fsdecode(file.read()).split("\0"):
+            name, equals, value = entry.partition("=")
+            if name and equals:
+                environment[name] = value
+    return environment
 
 
 def _interpreter_arguments() -> list[str]:
