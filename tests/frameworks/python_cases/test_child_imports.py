@@ -90,7 +90,7 @@ def test_a_child_repeats_what_the_script_does_before_the_command(django_project:
     (tmp_path / "site").mkdir()
     (tmp_path / "site/manage.py").write_text("""if True:
         import os, django.conf, django.core.management, coterie.tasks
-        os.chdir(os.path.dirname(__file__))
+        os.chdir("site")
         django.conf.settings.configure(INSTALLED_APPS=["coterie.django"])
         coterie.tasks.task(name="pid")(lambda: os.getpid())
         django.core.management.execute_from_command_line()
@@ -201,3 +201,22 @@ def test_a_child_gets_the_variables_that_a_wrapper_has_removed(python: Start, qu
                     env={**os.environ, "SECRET": "a=b", "PYTHONPATH": f"{tmp_path}:{os.environ['PYTHONPATH']}"})
     read_until(worker, "ready for tasks")
     assert call(queue, "secret").get(PATIENCE) == "a=b"
+
+
+def test_a_child_keeps_the_release_of_its_worker(django_project: None, python: Start, queue: str, tmp_path: pathlib.Path) -> None:
+    for release in ("old", "newer"):
+        (tmp_path / release / "library").mkdir(parents=True)
+        (tmp_path / release / "library/version.py").write_text(f"NAME = {release!r}")
+        (tmp_path / release / "manage.py").write_text(f"""if True:
+            import django.conf, django.core.management, coterie.tasks, version
+            django.conf.settings.configure(INSTALLED_APPS=["coterie.django"])
+            coterie.tasks.task(name="releases")(lambda: [{release!r}, version.NAME])
+            django.core.management.execute_from_command_line()""")
+    current = tmp_path / "current"
+    current.symlink_to("old")
+    worker = python(str(current / "manage.py"), "coterie_worker", f"--queue={queue}", "--concurrency=1", "--max-tasks-per-child=1",
+                    env={**os.environ, "PYTHONPATH": f"{current}/library:{os.environ['PYTHONPATH']}"})
+    read_until(worker, "ready for tasks")
+    current.unlink()
+    current.symlink_to("newer")
+    assert [call(queue, "releases").get(PATIENCE) for _ in range(2)] == [["old", "old"]] * 2

@@ -17,12 +17,25 @@ _DESCRIPTORS = "_COTERIE_POOL_DESCRIPTORS"
 
 
 class Relaunch:
-    """Create it before the application is imported, which may change what it records."""
+    """Create it before the application is imported, which may change what it records.
+
+    It resolves links, so that children keep the worker's release when a deploy switches one.
+    """
 
     def __init__(self) -> None:
-        self._arguments = [sys.executable, *_interpreter_arguments()]
+        self._arguments = [_in_real_directory(sys.executable), *_interpreter_arguments()]
         self._directory = os.getcwd()
         self._environment = _initial_environment()
+        main, script = sys.modules["__main__"], sys.argv[0]
+        file = getattr(main, "__file__", None)
+        if file and not getattr(main, "__spec__", None) and script in self._arguments:
+            self._arguments[self._arguments.index(script)] = _in_real_directory(file)
+            if file.endswith(os.sep + script):  # The script may have left its initial directory.
+                self._directory = file.removesuffix(script)
+        if paths := self._environment.get("PYTHONPATH"):
+            self._environment["PYTHONPATH"] = os.pathsep.join(
+                os.path.realpath(os.path.join(self._directory, path))
+                for path in paths.split(os.pathsep))
 
     def __call__(self, descriptors: Sequence[int]) -> NoReturn:
         """Replaces the calling process, which is a new child of the fork server."""
@@ -31,7 +44,7 @@ class Relaunch:
         for number in (signal.SIGINT, signal.SIGTERM):  # Programs inherit an ignored signal.
             signal.signal(number, signal.SIG_DFL)
         os.chdir(self._directory)
-        os.execve(sys.executable, self._arguments,
+        os.execve(self._arguments[0], self._arguments,
                   {**self._environment, _DESCRIPTORS: " ".join(map(str, descriptors))})
 
 
@@ -59,7 +72,6 @@ def _initial_environment() -> dict[str, str]:
 
 
 def _interpreter_arguments() -> list[str]:
-    """Makes the path of a script absolute, because the script may have changed the directory."""
     if sys.version_info >= (3, 10):
         arguments = sys.orig_argv[1:]
     else:
@@ -67,7 +79,10 @@ def _interpreter_arguments() -> list[str]:
         count, words = ctypes.c_int(), ctypes.POINTER(ctypes.c_wchar_p)()
         ctypes.pythonapi.Py_GetArgcArgv(ctypes.byref(count), ctypes.byref(words))
         arguments = words[1:count.value]
-    main = sys.modules["__main__"]
-    if main.__spec__ is None and sys.argv[0] in arguments:
-        arguments[arguments.index(sys.argv[0])] = getattr(main, "__file__", sys.argv[0])
     return arguments
+
+
+def _in_real_directory(file: str) -> str:
+    """Does not resolve the file itself, because a virtual environment's interpreter is a link."""
+    directory, name = os.path.split(file)
+    return os.path.join(os.path.realpath(directory), name)
