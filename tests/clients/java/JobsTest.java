@@ -167,6 +167,8 @@ final class JobsTest extends Fixture {
         new BigDecimal("0.10"), Double.MIN_VALUE, -0.0);
     assertEquals(List.of(Long.MIN_VALUE, 1e20, 0.1, 2e23, 0.1, Double.MIN_VALUE, -0.0),
         JobParameters.checked("n", exact));
+    assertEquals(List.of(19.99, 0x1p64),
+        JobParameters.checked("n", List.of(new BigDecimal(19.99), BigInteger.TWO.pow(64))));
   }
 
   @Test

@@ -100,12 +100,17 @@ final class JobParameters {
     }
     var stored = Json.read(number.toString());
     // Before Java 19, a float's digits can change in a double, but the float stays the same.
-    if (!(number instanceof Float)
-        && new BigDecimal(stored.toString()).compareTo(new BigDecimal(number.toString())) != 0) {
+    if (!(number instanceof Float) && !hasValue(stored, new BigDecimal(number.toString()))) {
       throw invalid(path, "is " + number + ", which would be read back as " + stored
           + ": pass it as a string, or round it with doubleValue()");
     }
     return stored;
+  }
+
+  /** A double stands both for the digits that it prints and for its exact binary value. */
+  private static boolean hasValue(Object stored, BigDecimal value) {
+    return new BigDecimal(stored.toString()).compareTo(value) == 0
+        || stored instanceof Double binary && new BigDecimal(binary).compareTo(value) == 0;
   }
 
   private static String describe(Object value) {
