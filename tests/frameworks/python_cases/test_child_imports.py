@@ -152,7 +152,8 @@ def test_an_import_that_fails_in_a_child_stops_the_worker(python: Start, queue: 
     (tmp_path / "once.py").write_text(PROCESS_ID.format(timeout=None) + "os.mkdir('imported')")
     result, worker = call(queue, "pid"), python("-m", "coterie.tasks", "once", f"--queue={queue}", "--concurrency=1", cwd=tmp_path)
     output = worker.communicate(timeout=PATIENCE)[0]
-    assert worker.returncode == 1 and "FileExistsError" in output and "--pool threads" in output, output
+    assert worker.returncode == 1 and "FileExistsError" in output and "--preload or --pool threads" in output, output
+    assert output.index("importing the application in 1 processes") < output.index("FileExistsError")
     assert (result.status().state, result.status().losses) == ("ready", 0)
 
 

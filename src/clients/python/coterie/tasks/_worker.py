@@ -217,13 +217,15 @@ class TaskWorker:
             for _ in range(len(self.queues) * int(self._concurrency)):
                 self._started_runners.append(runner := self._new_runner())
                 self._cleanup.callback(runner.close)
+            if self._relaunch:
+                log.info("importing the application in %d processes", len(self._started_runners))
             try:
                 for wait in (False, True):  # The children start at the same time.
                     for runner in self._started_runners:
                         runner.start(wait=wait)
             except PoolFailed as error:
                 remedy = ("; if the application cannot be imported by several processes, use "
-                          "--pool threads" if self._relaunch else "")
+                          "--preload or --pool threads" if self._relaunch else "")
                 raise Error(f"{error}{remedy}") from None
 
     def _start_failure_hooks(self, name: str) -> None:
