@@ -12,21 +12,21 @@
 #include "variants.hpp"
 
 struct Pair : NamedSteps {
-  bool transfers = true;          // The only voter waits for a running partner to take its vote.
-  bool uses_joint = true;         // The change passes through a joint configuration.
-  bool asks_again = true;         // Only an answer that follows the beginning of the stop counts.
-  bool skips_stopping = true;     // A member that is known to be stopping does not take the vote.
-  bool giver_stays = true;        // The old voter stays until the change is committed.
-  bool taker_stays = true;        // So does the new one.
-  bool giver_campaigns = true;    // The old voter campaigns until it knows that the change is committed.
-  bool joint_names_none = true;   // The status names no last voter from a joint configuration.
-  bool obeys_requests = true;     // A running voter gives its vote to the node that an operator has chosen.
-  bool leaves_passive = true;     // It also gives it away when its own machine is passive.
-  bool needs_active = true;       // Its partner's machine must then be active.
-  bool choice_prevails = true;    // A passive voter that an operator has chosen keeps its vote.
-  bool asks_when_running = true;  // Only an answer that follows the request or the passivation counts.
-  bool standby_waits = true;      // A standby never takes the vote itself, even if it is chosen or active.
-  bool partner_is_older = false;  // Node 1 neither transfers its vote nor waits for a change.
+  bool transfers = true;               // The only voter waits for a running partner to take its vote.
+  bool uses_joint = true;              // The change passes through a joint configuration.
+  bool asks_again = true;              // Only an answer that follows the beginning of the stop counts.
+  bool skips_stopping = true;          // A member that is known to be stopping does not take the vote.
+  bool giver_stays = true;             // The old voter stays until the change is committed.
+  bool taker_stays = true;             // So does the new one.
+  bool giver_campaigns = true;         // The old voter campaigns until it knows that the change is committed.
+  bool joint_names_none = true;        // The status names no last voter from a joint configuration.
+  bool obeys_requests = true;          // A running voter gives its vote to the node that an operator has chosen.
+  bool leaves_passive = true;          // It also gives it away when its own machine is passive.
+  bool needs_active = true;            // Its partner's machine must then be active.
+  bool choice_prevails = true;         // A passive voter that an operator has chosen keeps its vote.
+  bool asks_when_running = true;       // Only an answer that follows the request or the passivation counts.
+  bool standby_waits = true;           // A standby never takes the vote itself, even if it is chosen or active.
+  bool partner_lacks_setting = false;  // Node 1 neither transfers its vote nor waits for a change.
 
   enum Phase : uint8_t { off, running, stopping, announced };
   enum Harm : uint8_t { none, outage, partner_was_down, partner_was_stopping };
@@ -60,7 +60,7 @@ struct Pair : NamedSteps {
   static bool leads_alone(const Log& log, int n) { return !votes(log.conf, 1 - n); }
   static bool is_changing(const Node& n) { return is_joint(n.memory.conf) || !n.is_settled; }
   static bool is_done(const Node& n) { return n.phase == off || n.phase == announced; }
-  bool has_setting(int n) const { return !(partner_is_older && n == 1); }
+  bool has_setting(int n) const { return !(partner_lacks_setting && n == 1); }
 
   void init(std::vector<State>& all) {
     const Node n{running, {4, 0}, {4, 0}, true, true, false, false, false, false};
@@ -254,7 +254,7 @@ struct Pair : NamedSteps {
 int main() {
   explore_variants<Pair>({
       {"a pair", {}, safe},
-      {"a pair with an older node", {.partner_is_older = true}, safe},
+      {"a pair in which one node lacks the setting", {.partner_lacks_setting = true}, safe},
       {"drop the transfer", {.transfers = false}},
       {"drop the joint configuration", {.uses_joint = false}},
       {"drop the new answer", {.asks_again = false}},
