@@ -65,6 +65,12 @@ def restarts(c):
     check("a signal ends each while it waits", set(ends.values()) == {143}, ends)
     check("none begins without a node", all(c.run("a", *words)[0] == 3 for words in STREAMS.values()))
 
+    c.signal("b", signal.SIGSTOP)
+    commands = [*STREAMS.values(), ["queue", "work", "tasks", "--", "true"], ["lead", "chief", "--", "true"]]
+    statuses = [c.run("b", "--timeout", "100ms", *words)[0] for words in commands]
+    c.signal("b", signal.SIGCONT)
+    check("each times out if its node is frozen from the start", set(statuses) == {5}, statuses)
+
 
 with workspace(prefix="coterie-streams-") as folder:
     nodes = cluster(folder)

@@ -91,6 +91,11 @@ command_error needs_control_connection() {
           "address of a node's --control listener as --node HOST:PORT"};
 }
 
+command_error timeout_error(ms timeout) {
+  return {timed_out,
+          fmt::format("no answer within {} ms: see coterie status, or wait longer with --timeout", timeout.count())};
+}
+
 fs::path find_node(const std::string& given, ms patience) {
   const auto said = named_node(given);
   if (is_url(said)) throw needs_control_connection();
@@ -305,9 +310,7 @@ wire::response client::exchange(const wire::request& r, ms patience, bool change
                         fmt::format("no answer within {} ms, so the outcome is unknown: check whether the change was "
                                     "made before you retry, or wait longer with --timeout",
                                     patience.count()));
-  throw command_error(
-      timed_out,
-      fmt::format("no answer within {} ms: see coterie status, or wait longer with --timeout", patience.count()));
+  throw timeout_error(patience);
 }
 
 }  // namespace coterie::command

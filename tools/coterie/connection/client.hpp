@@ -43,6 +43,8 @@ std::string named_node(const std::string& option);
 bool is_url(std::string_view);
 /// Returns the error of a command that was asked to use the HTTP API, but does not support it.
 command_error needs_control_connection();
+/// Returns the error for a request that changes nothing and got no response in time.
+command_error timeout_error(ms timeout);
 /// The socket for what the user said: a path, a directory, a name or an address; the only running node when it is
 /// empty.
 std::filesystem::path find_node(const std::string& said, ms patience);

@@ -1,5 +1,6 @@
 #include "connection/restarts.hpp"
 
+#include <chrono>
 #include <csignal>
 
 #include <poll.h>
@@ -36,8 +37,11 @@ int through_restarts(const common& c, const restart_options& o, const std::funct
     try {
       auto node = c.connect();
       node.send(wire::get_status{});
-      while (!wait_for(node.fd(), POLLIN, in(between_tries)))  // it may stand still
+      for (const auto until = in(c.patience());
+           !wait_for(node.fd(), POLLIN, in(between_tries));) {  // It may be frozen.
         if (const int signal = pause_for(ms(0), o.signals); signal != 0) return 128 + signal;
+        if (!start && std::chrono::steady_clock::now() >= until) throw timeout_error(c.patience());
+      }
       const auto s = node.next_of<wire::status_info>();
       const std::pair now(s.self, s.boot);
       if (gone && (s.state == wire::node_phase::stopping || s.state == wire::node_phase::leaving))
