@@ -81,7 +81,8 @@ result<void> kernel::level_for_call(feature_level needed, instant asked, bool& f
   if (!replica) return fail(errc::no_quorum, ok.error().message);
   if (!outbox::quorum_contact(&*replica, ctx.now.steady))
     return fail(errc::no_quorum, "no contact with a majority of the voters: nothing was done; see coterie status");
-  if (level() < base_level) return ok;
+  if (level() < base_level)
+    return fail(errc::timeout, "the cluster is still raising its feature level: nothing was done; try again");
   const auto waited = ctx.now.steady - asked;
   if (!for_good && waited >= 250ms && !levels.report().waits_for.empty()) {
     for_good = reads.is_younger_than(waited);

@@ -64,7 +64,7 @@ struct kernel {
     const auto is_ready = [this, needed = c.level, asked = ctx.now.steady](bool& for_good) {
       return level_for_call(needed, asked, for_good);
     };
-    early.pass(c.id, c.timeout, is_ready, std::forward<Go>(go));
+    early.pass(c, is_ready, std::forward<Go>(go));
   }
   /// Returns the feature level of this node's state.
   feature_level level() const { return replica ? replica->machine().globals().level : first_level; }

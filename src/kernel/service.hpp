@@ -2,6 +2,7 @@
 // results of the log to them. node/services.hpp lists all services.
 #pragma once
 
+#include <cstddef>
 #include <optional>
 
 #include "kernel/drain.hpp"
@@ -18,6 +19,7 @@ struct admitted_call {
   feature_level level;  ///< The level in the request's traits.
   duration timeout;
   instant deadline;
+  std::size_t payload_size;
 };
 
 /// An implementation also names its lists of `requests`, `responses` and `messages`, and the type of its replicated

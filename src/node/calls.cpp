@@ -35,7 +35,8 @@ void node::on_call(call& c) {
   const duration timeout = c.timeout ? duration(std::min(*c.timeout, longest)) : opt.call_timeout;
   const auto rule = traits_of(c.what);
   if (const auto ok = admit(c.what, rule); !ok) return ctx.reply(c.id, ok.error());
-  const admitted_call admitted{c.id, c.what.client, rule.level, timeout, ctx.now.steady + timeout};
+  const admitted_call admitted{
+      c.id, c.what.client, rule.level, timeout, ctx.now.steady + timeout, payload_size(c.what)};
   if (c.what.is_in<wire::cluster_requests>()) return on_cluster_call(admitted, c.what);
   if (holds_alternative<wire::get_services>(c.what)) return overview.get(c.id, replica);
   if (c.what.is_in<wire::comparison_requests>()) return comparisons.on_call(admitted, c.what);

@@ -86,7 +86,10 @@ void node::handle(event& e) {
                  },
                  [&](const keys_in& x) { tell_keys(members, x.names, ctx.now); },
                  [&](const key_file_changed& x) { key_changes.on_changed(x); },
-                 [&](call& x) { ctx.work_on({x.id}, [&] { on_call(x); }); },
+                 [&](call& x) {
+                   early.on_level(level());  // An earlier event of this turn may have installed a snapshot.
+                   ctx.work_on({x.id}, [&] { on_call(x); });
+                 },
                  [&](const cancel_call& x) { on_cancel(x); },
                  [&](const invalidations_drained&) { messages.bus.gate().on_drained(); },
              },

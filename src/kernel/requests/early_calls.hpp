@@ -10,6 +10,7 @@
 
 #include "base/level.hpp"
 #include "kernel/context.hpp"
+#include "kernel/service.hpp"
 
 namespace coterie::engine {
 
@@ -19,14 +20,14 @@ class early_calls {
   /// `for_good`.
   using readiness = std::function<result<void>(bool& for_good)>;
 
-  /// No more than `max` wait at a time.
+  /// No more than `max` wait at a time, and their total size is limited too.
   early_calls(context& c, std::size_t max) : ctx_(c), max_(max) {}
 
   /// Calls `go` with the time that is left, now or later; or the call fails.
   template <class Ready, class Go>
-  void pass(call_id id, duration timeout, Ready&& ready, Go&& go) {
-    if (settle(id, timeout, ready, go)) return;
-    keep({id, ctx_.now.steady + timeout, std::forward<Ready>(ready), std::forward<Go>(go)});
+  void pass(const admitted_call& c, Ready&& ready, Go&& go) {
+    if (settle(c.id, c.timeout, ready, go)) return;
+    keep({c.id, ctx_.now.steady + c.timeout, c.payload_size, std::forward<Ready>(ready), std::forward<Go>(go)});
   }
   void retry();
   /// Retries at once if the feature level has changed, so that no later call overtakes those that waited for it.
@@ -40,6 +41,7 @@ class early_calls {
   struct pending {
     call_id call;
     instant deadline;
+    std::size_t bytes;
     readiness ready;
     std::function<void(duration)> go;
   };
@@ -60,6 +62,7 @@ class early_calls {
   context& ctx_;
   const std::size_t max_;
   std::vector<pending> waiting_;
+  std::size_t bytes_ = 0;
   feature_level level_ = first_level;
 };
 

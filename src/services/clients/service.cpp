@@ -106,7 +106,7 @@ void client_service::open(const admitted_call& c, machine::open_client command) 
   const auto respond = [this](const committed_write& w) {
     return opened_response(session_epoch(w.answer.value), w.state, k.opt);
   };
-  k.early.pass(c.id, c.timeout, ready, [this, id = c.id, command = std::move(command), respond](duration left) {
+  k.early.pass(c, ready, [this, id = c.id, command = std::move(command), respond](duration left) {
     k.submissions.submit(id, command, {respond, limit_kind::temporary}, left);
   });
 }

@@ -27,7 +27,7 @@ result<void> job_intake::spell_zone(calendar::schedule& when, bool& for_good) co
 void job_intake::add(const admitted_call& c, machine::schedule_job command, write_plan plan) {
   const auto job = std::make_shared<machine::schedule_job>(std::move(command));
   waiting_.pass(
-      c.id, c.timeout, [this, job](bool& for_good) { return spell_zone(job->config.when, for_good); },
+      c, [this, job](bool& for_good) { return spell_zone(job->config.when, for_good); },
       [this, call = c, job, plan = std::move(plan)](duration left) mutable {
         call.timeout = left;
         k_.submit(call, std::move(*job), std::move(plan));

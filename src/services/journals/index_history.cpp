@@ -44,7 +44,7 @@ void index_history::admit(const admitted_call& c, const wire::read_journal& r, s
     return fail(errc::unavailable,
                 "this node has changed its cluster, and needs a quorum once to verify indexes: see coterie status");
   };
-  k_.early.pass(c.id, c.timeout, is_ready, [read = std::move(read)](duration) { read(); });
+  k_.early.pass(c, is_ready, [read = std::move(read)](duration) { read(); });
 }
 
 void index_history::chore() {

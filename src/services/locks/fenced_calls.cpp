@@ -13,7 +13,7 @@ void fenced_calls::pass(const admitted_call& c, const machine::lock_guard& guard
     return fail(errc::lock_lost, fmt::format("the lock '{}' was never held with fencing token {}: nothing was done",
                                              guard.lock, guard.fence));
   };
-  k_.early.pass(c.id, c.timeout, ready, [this, id = c.id, guard, go = std::move(go)](duration left) {
+  k_.early.pass(c, ready, [this, id = c.id, guard, go = std::move(go)](duration left) {
     guards_.pass(id, guard, k_.ctx.now.steady + left, [go, left] { go(left); });
   });
 }

@@ -32,7 +32,7 @@ void message_service::on_call(const admitted_call& c, wire::request& r) {
 
 void message_service::poll_caches(const admitted_call& c, std::vector<wire::poll_cache> polls, bool is_list) {
   const auto ready = [this](bool& for_good) { return k.level_for_clients(for_good); };
-  k.early.pass(c.id, c.timeout, ready, [this, id = c.id, polls = std::move(polls), is_list](duration) {
+  k.early.pass(c, ready, [this, id = c.id, polls = std::move(polls), is_list](duration) {
     bus.poll_caches(id, polls, is_list);
     if (bus.leases().follows_commits() && !k.reads.is_younger_than(max_confirmation_age)) k.reads.refresh();
   });

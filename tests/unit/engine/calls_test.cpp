@@ -150,6 +150,22 @@ TEST_CASE("writes that wait for a new cluster keep their order") {
   CHECK(std::ranges::is_sorted(revisions));
 }
 
+TEST_CASE("the size of the writes that wait for a new cluster is limited") {
+  test::nodes w(3);
+  w.kill(1);
+  w.kill(2);
+  const auto large = append(std::string(8u << 20, 'x'));
+  for (int round = 0; round < 2; ++round) {
+    std::vector<engine::call_id> calls(32);
+    for (auto& id : calls) id = w.call(0, large, 1s);
+    CHECK(refusal(w.ask(0, append("m"), 100ms)) == errc::limit);
+    w.cancel(0, calls.front());
+    calls.push_back(w.call(0, large, 1s));
+    REQUIRE(w.run_until([&] { return w.answers(calls.back()).over; }));
+    CHECK(refusal(w.take_answer(calls.back())) == errc::no_quorum);
+  }
+}
+
 TEST_CASE("until a cluster forms, calls time out with no_quorum, and a lock's caller waits no longer than it asked") {
   test::nodes w(3);
   w.kill(1);

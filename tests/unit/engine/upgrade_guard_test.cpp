@@ -1,4 +1,5 @@
 // Data below the base level: when a leader forces the rise, and when a node exits because it was upgraded too early.
+#include "services/journals/protocol.hpp"
 #include "unit/engine/expect.hpp"
 
 namespace {
@@ -71,7 +72,10 @@ TEST_CASE("base level: the leader waits for a silent member, serves nothing mean
   stopped_cluster w(2);
   w.start({0});
   const auto last = w[0].look().machine->digest();
+  const auto read = w.call(0, wire::wait_visible{}, 4s);
   w.run(4'500ms);
+  REQUIRE(w.answers(read).over);
+  CHECK(refusal(w.take_answer(read)) == errc::timeout);
   CHECK(w[0].look().raft->leader() == w.id(0));
   CHECK(w[0].look().machine->digest() == last);
   CHECK_FALSE(expect<wire::status_info>(w.ask(0, wire::get_status{})).ready);
