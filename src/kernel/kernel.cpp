@@ -111,10 +111,14 @@ void kernel::serve(const admitted_call& c, read_handler handler) {
 
 void kernel::serve(const admitted_call& c, const std::optional<wire::staleness>& stale, read_handler handler) {
   if (!stale) return serve(c, std::move(handler));
-  if (level() < base_level)
+  if (!replica)
     return ctx.refuse(c.id, errc::unavailable,
                       healer ? message_of(healer->condition())
                              : "this node has not received the cluster state yet: see coterie status");
+  if (level() < base_level)
+    return ctx.refuse(
+        c.id, errc::unavailable,
+        "this node's data cannot be read until a quorum has raised its feature level: see coterie status");
   if (const auto as_of = reads.own_state(c.id, *stale)) handler({c.id, never, as_of});
 }
 

@@ -91,6 +91,21 @@ def dead_member(c: cluster, old: str, previous: str) -> None:
     same("no other node has exited", sorted(c.running()), list("abc"))
 
 
+def removed_member(c: cluster, old: str, previous: str) -> None:
+    """A member that was removed while it was down runs again, and gossips, when the others are upgraded together."""
+    found(c, "abc", old)
+    restart(c, "d", old)
+    c.stop("d")
+    eventually(lambda: c.run("a", "remove", "d")[0] == 0)
+    for n in "abc":
+        c.stop(n)
+    start(c, "d", old)
+    start(c, "a", NEW)
+    eventually(lambda: "version 1.2.0)" in (c.folder / "a.log").read_text().split("is starting")[-1])
+    restart(c, "bc", NEW)
+    same("a removed old member does not delay the rise", c.must("a", "kv", "get", "k").strip(), "kept")
+
+
 def stored_hold(c: cluster, old: str, previous: str) -> None:
     found(c, "abc", old)
     c.must("a", "cluster", "level", "hold")
@@ -109,7 +124,8 @@ def main() -> None:
     with workspace(prefix="coterie-early-upgrade-") as folder:
         old, previous = (released(folder, "coterie", only=COMMITS[version]).popitem()[1] for version in ["1.2.0", "1.3.0"])
         os.environ.pop("LD_LIBRARY_PATH", None)  # Each program has its own library.
-        cases: list[tuple[Callable[[cluster, str, str], None], str]] = [(pair, "ab"), (dead_member, "abc"), (stored_hold, "abc")]
+        cases: list[tuple[Callable[[cluster, str, str], None], str]] = [(pair, "ab"), (dead_member, "abc"), (removed_member, "abc"),
+                                                                        (stored_hold, "abc")]
         for case, names in cases:
             home = pathlib.Path(folder) / case.__name__
             home.mkdir()

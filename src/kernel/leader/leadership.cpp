@@ -226,7 +226,7 @@ void leadership::force_base_level() {
   if (std::max(inherited_, last_duty_) > replica_->core().applied()) return;
   std::vector<node_id> silent;
   for (const auto& s : levels_.sightings())
-    if (!guard_.has_greeted(s.member->id)) silent.push_back(s.member->id);
+    if (const auto id = s.member->id; !guard_.has_greeted(id) && !guard_.is_former_member(id)) silent.push_back(id);
   links_.keep(silent);
   const auto is_awaited = [this](node_id id) { return monitor_.down_for(id) < greeting_timeout; };
   if (std::ranges::none_of(silent, is_awaited) && guard_.obstacles().empty()) reconcile_level();

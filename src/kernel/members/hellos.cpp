@@ -258,12 +258,10 @@ std::optional<wire::join_answer> hellos::too_old(const swim::hello& h) const {
 // adopts the sender's, so that it does not found a second one.
 void hellos::ignore_old_node(stream_id id, const swim::hello& h) {
   ctx_.stats.add("hello.outdated");
-  const auto text = fmt::format("the node at {} is ignored, because {} and so does not support level {}",
-                                h.advertise.str(), obstacle_in(h), base_level);
-  ctx_.log(std::exchange(last_refusal_, text) != text ? log_level::warn : log_level::debug, text);
-  const auto* known = replica_ ? replica_->machine().member(h.id) : nullptr;
-  const bool is_out = known != nullptr && known->removed && !replica_->core().conf().contains(h.id);
-  if (genesis_ && h.cluster_known && !h.placeless && !is_out &&
+  if (ignored_.size() < swim::max_seeds && ignored_.insert(h.advertise).second)
+    ctx_.log(log_level::warn, fmt::format("the node at {} is ignored, because {} and so does not support level {}",
+                                          h.advertise.str(), obstacle_in(h), base_level));
+  if (genesis_ && h.cluster_known && !h.placeless && !guard_.is_former_member(h.id) &&
       (ctx_.cluster || genesis_->on_hello(h, links_.dialled(id), ctx_.now.steady)))
     guard_.on_old_member(h);
   links_.mute(id);

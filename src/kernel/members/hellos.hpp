@@ -97,7 +97,8 @@ class hellos {
   // By id and startup number: whether an earlier start of that node has responded since that hello.
   std::map<std::pair<node_id, std::uint64_t>, bool> has_original_;
   std::string last_refusal_;
-  bool demanded_ = false;  // proofs, when it was looked last
+  std::set<address> ignored_;  // the old nodes that a warning has named
+  bool demanded_ = false;      // proofs, when it was looked last
 };
 
 }  // namespace coterie::engine

@@ -30,6 +30,11 @@ void upgrade_guard::on_old_member(const swim::hello& h) {
   if (old_members_.size() < max_old_members || old_members_.contains(h.id)) old_members_[h.id] = obstacle_in(h);
 }
 
+bool upgrade_guard::is_former_member(node_id id) const {
+  const auto* m = all_.replica ? all_.replica->machine().member(id) : nullptr;
+  return m != nullptr && m->removed && !all_.replica->core().conf().contains(id);
+}
+
 // Gossip may understate a member's level, but never overstates it.
 bool upgrade_guard::has_greeted(node_id id) const {
   if (id == ctx_.self) return true;
@@ -38,7 +43,8 @@ bool upgrade_guard::has_greeted(node_id id) const {
 
 bool upgrade_guard::runs_beside_older_member() const {
   return std::ranges::any_of(all_.replica->machine().members(), [this](const auto& m) {
-    return all_.members.lives(m.first) && is_older_release(all_.members.find(m.first)->info.version);
+    return !is_former_member(m.first) && all_.members.lives(m.first) &&
+           is_older_release(all_.members.find(m.first)->info.version);
   });
 }
 
@@ -61,9 +67,10 @@ std::vector<std::string> upgrade_guard::obstacles() const {
 }
 
 // An old member that has missed the rise also greets this node, so only a current state proves that there was none.
+// The other obstacles follow from the state, which may be outdated for as long as no quorum confirms it.
 bool upgrade_guard::may_be_behind() const {
   if (all_.confirm_state()) return false;
-  if (all_.replica->leader() || all_.replica->is_receiving_snapshot()) return true;
+  if (old_members_.empty() || all_.replica->leader() || all_.replica->is_receiving_snapshot()) return true;
   return all_.replica->machine().member(ctx_.self) == nullptr && !all_.links.connected().empty();
 }
 

@@ -33,6 +33,8 @@ class upgrade_guard {
   /// Withdraws that record, because a later hello of the member was accepted.
   void on_accepted(node_id id) { old_members_.erase(id); }
 
+  /// Returns true if the member was removed and has left the configuration, so that the rise cannot affect it.
+  bool is_former_member(node_id) const;
   /// Returns true if the member is running, and has stated that it supports `base_level`.
   bool has_greeted(node_id) const;
   /// Describes each member or hold that forbids a forced rise. The node must have a replica.

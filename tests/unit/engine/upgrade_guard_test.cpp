@@ -120,6 +120,15 @@ TEST_CASE("base level: beside a running older release, a node exits instead of o
   CHECK(w.level_at(0) == level_of_1_2);
 }
 
+TEST_CASE("base level: without a quorum, a node does not conclude from its own state that it must exit") {
+  stopped_cluster w(5, previous_release());
+  w.start({0});
+  w.restart(1);
+  w.run(10s);
+  REQUIRE(w[0].look().members->lives(w.old_id(1)));
+  CHECK_FALSE(w.end_of(0));
+}
+
 TEST_CASE("base level: a member that missed the rise stops no node, even one that is itself behind") {
   stopped_cluster w(5);
   w.start({0, 1, 2});
@@ -155,10 +164,12 @@ TEST_CASE("base level: a new cluster that is founded with the previous release s
 TEST_CASE("base level: a gossip-only node ignores an old peer, and keeps running") {
   engine::options o;
   o.gossip_only = true;
-  stopped_cluster w(2, o);
+  stopped_cluster w(3, o);
   w.wipe(0);
   w.start({0});
   const auto stream = w.knock(1, 0);
+  w.knock(2, 0);
+  w.knock(1, 0);
   w.run(10s);
   CHECK(w.logged(0, "b runs version 1.2.0") == 1);
   CHECK((w.at(stream).closed && !w.heard<wire::join_answer>(stream)));
