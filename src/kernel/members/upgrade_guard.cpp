@@ -74,13 +74,21 @@ bool upgrade_guard::may_be_behind() const {
   return all_.replica->machine().member(ctx_.self) == nullptr && !all_.links.connected().empty();
 }
 
+bool upgrade_guard::has_old_majority() const {
+  const auto& voters = all_.replica->core().conf().voters;
+  const auto old = std::ranges::count_if(voters, [this](node_id id) { return old_members_.contains(id); });
+  return 2 * old > std::ssize(voters);
+}
+
+// The old cluster's waiting invalidations wait for this node, so it must not linger where that cluster can serve.
 void upgrade_guard::chore() {
   if (!all_.replica) return;
   if (all_.replica->machine().globals().level >= base_level) return old_members_.clear();
   const auto found = obstacles();
   const auto now = ctx_.now.steady;
   blocked_since_ = found.empty() || may_be_behind() ? never : std::min(blocked_since_, now);
-  if (blocked_since_ == never || now - std::max(blocked_since_, ctx_.resumed) < exit_delay) return;
+  if (blocked_since_ == never) return;
+  if (!has_old_majority() && now - std::max(blocked_since_, ctx_.resumed) < exit_delay) return;
   ctx_.halt(node_end::failed,
             fmt::format("this node was upgraded too early, because its cluster has not reached feature level {} ({}): "
                         "run version 1.3.0 until it has, or stop all nodes and upgrade them together",

@@ -45,6 +45,7 @@ class upgrade_guard {
  private:
   bool runs_beside_older_member() const;
   bool may_be_behind() const;
+  bool has_old_majority() const;
 
   context& ctx_;
   parts all_;

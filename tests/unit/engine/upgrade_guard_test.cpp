@@ -101,6 +101,14 @@ TEST_CASE("base level: a node that an old member greets exits, names it, and sen
   CHECK(w.level_at(upgraded) == level_of_1_2);
 }
 
+TEST_CASE("base level: a node exits at once if most voters are old") {
+  stopped_cluster w(3);
+  w.start({0});
+  w.knock(1, 0);
+  w.knock(2, 0);
+  CHECK(w.run_until([&] { return w.end_of(0).has_value(); }, 1s));
+}
+
 TEST_CASE("base level: an old member that is upgraded a moment later stops nobody") {
   stopped_cluster w(3);
   w.start({0});
