@@ -78,7 +78,8 @@ await test("what is wrong is said, without the token", async () => {
 });
 
 await test("removing a token ends holds, feeds and workers without a session", async (use) => {
-  const made = await order("run", "s", "token", "add", "short", "--role", "write", "--prefixes", "t.");
+  const made =
+    await order("run", "s", "token", "add", "short", "--role", "write", "--prefixes", "t.");
   const cluster = use(await open(one.s.url, { token: /cot_\S+/.exec(made)[0], sessions: false }));
   await assert.rejects(cluster.values.put("other", ""), { code: "not_allowed" });
   const held = await cluster.lock("t.lock");

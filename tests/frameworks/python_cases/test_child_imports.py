@@ -119,13 +119,13 @@ def slow_worker(python: Start, queue: str, tmp_path: pathlib.Path) -> "subproces
     (tmp_path / "slow.py").write_text(PROCESS_ID.format(timeout=PATIENCE) + f"""if True:
         import coterie.tasks._pool
         coterie.tasks._pool.SIGNAL_SPREAD = {PATIENCE}
-        input(f"importing {{os.getpid()}}\\n")""")
+        input(f"loading {{os.getpid()}}\\n")""")
     return python("-m", "coterie.tasks", "slow", f"--queue={queue}", "--concurrency=1", cwd=tmp_path)
 
 
 def await_child(worker: "subprocess.Popen[str]") -> int:
     """Returns the id of the next child that begins its import."""
-    while (pid := int(read_until(worker, "importing").split()[1])) == worker.pid:
+    while (pid := int(read_until(worker, "loading").split()[1])) == worker.pid:
         print(file=worker.stdin, flush=True)
     return pid
 
