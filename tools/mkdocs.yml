@@ -126,3 +126,4 @@ nav:
           - internals/decisions/0039-each-command-has-a-keeper.md
           - internals/decisions/0040-a-subscription-waits-for-its-executor.md
           - internals/decisions/0041-replicas-are-compared.md
+          - internals/decisions/0042-task-processes-import-the-application.md

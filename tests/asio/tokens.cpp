@@ -59,7 +59,8 @@ asio::awaitable<std::string> use_services(node& n, std::thread::id loop) {
   const auto found = co_await n.kv().async_get("k", use_awaitable);
   auto j = n.open_journal("j");
   co_await j.async_set_retention(1h, use_awaitable);
-  co_await j.async_append({"t", found->value}, use_awaitable);
+  const journal_item item{.type = "t", .message = found->value};
+  co_await j.async_append(item, use_awaitable);
   auto batch = co_await j.async_take(10, use_awaitable);
   auto said = batch.entries().at(0).message;
   const auto all = processed::all();
