@@ -52,7 +52,7 @@ TESTS = {
     "docs/how-to/nodejs-applications.md": "long_frameworks_typescript",
     "docs/how-to/python-applications.md": "frameworks_python test_manual.py",
     "docs/examples/django_shop/*": "django_shop",
-    "docs/examples/fastapi_archive.py": "frameworks_python test_fastapi.py",
+    "docs/examples/fastapi_archive.py": "long_frameworks_python test_fastapi.py",
     "docs/examples/haproxy.cfg": "long_balancers",
     "docs/examples/java/*": "client_java WikiTest",
     "docs/examples/nginx.conf": "long_balancers",
