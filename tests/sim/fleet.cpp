@@ -32,6 +32,7 @@ class fleet {
       : draw_(seed ^ 0xf1ee7),
         has_log_(seed % 2 == 0),
         is_cramped_(draw_.chance(0.6)),
+        is_overcrowded_(seed % 4 == 1),
         world_(fleet_settings(), seed, bug, trace),
         hosts_(fleet_size) {
     world_.configure = [this](std::size_t i, engine::options& o) { configure(i, o); };
@@ -83,6 +84,8 @@ class fleet {
     o.forget_unregistered_after = o.voters.forget_after = o.swim.long_gone_after = forgetting_time;
     o.voters.forget_transient_after = 10s;
     if (is_cramped_) o.swim.max_user_data = has_log_ ? 52 : 36;
+    // Each writer then has one digest, so three departed members fill the table.
+    if (is_cramped_ && is_overcrowded_) o.swim.max_user_data = 5;
     if (i >= lasting_machines) o.tags = {{wire::non_voter_tag, "true"}, {wire::transient_tag, "true"}};
   }
 
@@ -324,7 +327,7 @@ class fleet {
   }
 
   rng draw_;
-  const bool has_log_, is_cramped_;
+  const bool has_log_, is_cramped_, is_overcrowded_;
   world world_;
   std::vector<host> hosts_;
   std::map<key, std::vector<write>> writes_;
