@@ -100,7 +100,11 @@ void node::on_cluster_call(const admitted_call& c, const wire::request& request)
                  if (const auto ok = leader->transfers.check_zone(x.zone); !ok) return ctx.reply(id, ok.error());
                  submit(c, machine::set_lead_zone{x.zone}, respond_done());
                },
-               [&](const wire::hold_level& x) { levels.hold(id, x.hold); },
+               [&](const wire::hold_level& x) {
+                 // After a restart, the node claims its stored state's level, and would be refused with a lower one.
+                 if (replica) replica->save_state();
+                 levels.hold(id, x.hold);
+               },
                [&](const wire::activate_node&) {
                  other_clusters.put_up_with_them();
                  activity.activate(id, deadline);

@@ -108,6 +108,9 @@ def removed_member(c: cluster, old: str, previous: str) -> None:
 
 def stored_hold(c: cluster, old: str, previous: str) -> None:
     found(c, "abc", old)
+    # Reading a journal stores the state. Otherwise, an older release would restart with a hold at level 1, and be refused.
+    c.must("a", "journal", "append", "j", "t", "m")
+    c.must("a", "journal", "peek", "j")
     c.must("a", "cluster", "level", "hold")
     for n in "abc":
         restart(c, n, previous)

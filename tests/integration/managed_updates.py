@@ -239,7 +239,8 @@ def cluster_of_1_2(folder: pathlib.Path) -> None:
         next_node(folder / name, pid)
 
     eventually(lambda: all(told(folder / name, "status")["level"] == 8 for name in "abc"))
-    run_cli(oldest, folder / "c", "cluster", "level", "hold").check_returncode()
+    for line in ("journal append j t m", "journal peek j", "cluster level hold"):  # The read stores the level to hold.
+        run_cli(oldest, folder / "c", *line.split()).check_returncode()
     is_refused("a node of 1.2.0", "a runs version 1.2.0")
     deploy_1_3("a")
     is_refused("members of 1.2.0", "keeps the cluster at level 8")

@@ -146,6 +146,14 @@ TEST_CASE("levels: a version that is too old is told so, and takes no part") {
   REQUIRE(w.run_until([&] { return w.active(2); }, 120s));
 }
 
+TEST_CASE("levels: a node that holds the level and restarts directly after a rise is not refused as too old") {
+  active_nodes w(3);
+  const auto holder = GENERATE(0U, 1U, 2U);
+  REQUIRE(is<wire::done>(w.ask(holder, wire::hold_level{true})));
+  w.restart(holder);
+  CHECK(w.run_until_active());
+}
+
 TEST_CASE("levels: an operator keeps a cluster at its level by one node, until that is told otherwise") {
   active_nodes w(3, of_level(base_level));
   w.exchange(1, newest_level);
