@@ -84,6 +84,8 @@ bool upgrade_guard::has_old_majority() const {
 void upgrade_guard::chore() {
   if (!all_.replica) return;
   if (all_.replica->machine().globals().level >= base_level) return old_members_.clear();
+  // The removal may be applied only after the member's hello.
+  std::erase_if(old_members_, [this](const auto& m) { return is_former_member(m.first); });
   const auto found = obstacles();
   const auto now = ctx_.now.steady;
   blocked_since_ = found.empty() || may_be_behind() ? never : std::min(blocked_since_, now);
