@@ -306,7 +306,9 @@ class _Child:
             with contextlib.suppress(OSError):
                 if not self._was_killed:
                     self._channel.socket.shutdown(socket.SHUT_RDWR)
-                    self.has_exited(_EXIT_TIME)
+                    if not self.has_exited(_EXIT_TIME):
+                        log.warning("killing the process %d, which has not exited within %g s: "
+                                    "make its threads daemons", self.pid, _EXIT_TIME)
                 self._lifeline.shutdown(socket.SHUT_WR)
             with contextlib.suppress(OSError):  # A task's daemon may have inherited the other end.
                 self._log_socket.shutdown(socket.SHUT_RD)
