@@ -93,6 +93,7 @@ bool comes_to(const queue& q, auto count, std::uint64_t n, call_site caller = ca
     const auto left = std::max(now, n) - std::min(now, n);
     return left < std::exchange(distance, std::min(left, distance));
   };
+  // NOLINTNEXTLINE(bugprone-infinite-loop): `approaches` updates the distance.
   while (distance != 0) eventually([&] { return std::invoke(count, q.details()); }, approaches, patience, caller);
   return true;
 }

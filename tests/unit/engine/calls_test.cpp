@@ -139,7 +139,7 @@ TEST_CASE("a request waits for the base level unless it names a higher one") {
 
 TEST_CASE("writes that wait for a new cluster keep their order") {
   test::nodes w(3);
-  std::vector<engine::call_id> calls;
+  std::vector<coterie::engine::call_id> calls;
   REQUIRE(w.run_until([&] {
     calls.push_back(w.call(0, wire::set_kv{{"k", "v"}}, 30s));
     return w.active(0);
@@ -156,7 +156,7 @@ TEST_CASE("the size of the writes that wait for a new cluster is limited") {
   w.kill(2);
   const auto large = append(std::string(8u << 20, 'x'));
   for (int round = 0; round < 2; ++round) {
-    std::vector<engine::call_id> calls(32);
+    std::vector<coterie::engine::call_id> calls(32);
     for (auto& id : calls) id = w.call(0, large, 1s);
     CHECK(refusal(w.ask(0, append("m"), 100ms)) == errc::limit);
     w.cancel(0, calls.front());
