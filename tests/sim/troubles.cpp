@@ -1,6 +1,7 @@
 // What a seed draws of the troubles of a whole cluster. Each kind has a stream of its own.
 #include <algorithm>
 
+#include "base/level.hpp"
 #include "sim/schedule.hpp"
 #include "sim/zone_versions.hpp"
 
