@@ -5,6 +5,8 @@
 #include "base/ascii.hpp"
 #include "swim/genesis.hpp"
 
+#include "base/little_endian.hpp"
+
 namespace coterie::swim {
 namespace {
 
@@ -13,7 +15,7 @@ class layout {
  public:
   template <class T>
   layout& number(T v) {
-    for (std::size_t i = 0; i < sizeof(T); ++i) out_.push_back(static_cast<std::byte>((v >> (8 * i)) & 0xff));
+    append_little(out_, v);
     return *this;
   }
   layout& size(std::size_t n) { return number(static_cast<std::uint32_t>(n)); }
