@@ -157,6 +157,44 @@ def test_an_import_that_fails_in_a_child_stops_the_worker(python: Start, queue: 
     assert (result.status().state, result.status().losses) == ("ready", 0)
 
 
+def test_an_import_that_fails_in_a_replacement_is_retried(python: Start, queue: str, tmp_path: pathlib.Path) -> None:
+    (tmp_path / "flaky.py").write_text(PROCESS_ID.format(timeout=None) + "assert not os.path.exists('outage')")
+    worker = python("-m", "coterie.tasks", "flaky", f"--queue={queue}", "--concurrency=1", "--max-tasks-per-child=1", cwd=tmp_path)
+    read_until(worker, "ready for tasks")
+    (tmp_path / "outage").touch()
+    call(queue, "pid").get(PATIENCE)
+    read_until(worker, "trying again in 1 s")
+    result = call(queue, "pid")
+    assert result.status().state == "ready"
+    (tmp_path / "outage").unlink()
+    assert result.get(PATIENCE) and result.status().attempt == 1
+    worker.terminate()
+    assert worker.wait(PATIENCE) == 0
+
+
+def test_a_start_hook_that_fails_in_a_replacement_stops_the_worker(python: Start, queue: str, tmp_path: pathlib.Path) -> None:
+    (tmp_path / "once.py").write_text(PROCESS_ID.format(timeout=None) + "import coterie.tasks; coterie.tasks.on_process_start(lambda: os.mkdir('started'))")
+    worker = python("-m", "coterie.tasks", "once", f"--queue={queue}", "--concurrency=1", "--max-tasks-per-child=1", cwd=tmp_path)
+    call(queue, "pid").get(PATIENCE)
+    assert worker.wait(PATIENCE) == 1
+
+
+def test_a_replaced_child_flushes_its_files_without_waiting_for_threads(python: Start, queue: str, tmp_path: pathlib.Path) -> None:
+    (tmp_path / "endless.py").write_text("""if True:
+        import atexit, threading
+        from coterie.tasks import task
+
+        trail = open("trail", "a")
+
+        @task(name="record")
+        def record():
+            atexit.register(trail.write, "exit")
+            threading.Thread(target=threading.Event().wait).start()""")
+    python("-m", "coterie.tasks", "endless", f"--queue={queue}", "--concurrency=1", "--max-tasks-per-child=1", cwd=tmp_path)
+    call(queue, "record").get(PATIENCE)
+    eventually(lambda: (tmp_path / "trail").read_text() == "exit")
+
+
 def test_a_timed_out_attempt_ends_before_its_retry(python: Start, queue: str, tmp_path: pathlib.Path) -> None:
     (tmp_path / "billing.py").write_text("""if True:
         import os, pathlib, signal, support

@@ -1,9 +1,10 @@
 """A child process of a pool, which runs one task at a time.
 
-The worker sends ("start", Location, its log handlers), ("run", Delivery), ("stop", is_revoked) and
-("reply", value). The child sends ("ready", its memory after the imports), ("progress", text) and
-("finished", Outcome). It waits for a reply to ("report", Outcome), by which a task reports its own
-outcome, to ("wait_for_stop", seconds), to ("has_timed_out", None), and to ("is_drained", None).
+The worker sends ("start", Location, its log handlers), ("run", Delivery), ("stop", is_revoked),
+("reply", value) and ("replace", None). The child sends ("imported", its memory), ("ready", None),
+("progress", text) and ("finished", Outcome). It waits for a reply to ("report", Outcome), by which
+a task reports its own outcome, to ("wait_for_stop", seconds), to ("has_timed_out", None), and to
+("is_drained", None).
 """
 
 from __future__ import annotations
@@ -112,7 +113,7 @@ def serve_tasks(descriptors: Sequence[int],
     _, location, handlers = channel.receive()
     forward_logs(handlers, log_channel)
     use_cluster_at(location)
-    initial_memory = private_memory(os.getpid())
+    channel.send("imported", private_memory(os.getpid()))
     tasks: queue.SimpleQueue[RemoteTask | None] = queue.SimpleQueue()
     threading.Thread(target=_listen, args=(channel, tasks), name="coterie", daemon=True).start()
     task: RemoteTask | None = None
@@ -123,7 +124,7 @@ def serve_tasks(descriptors: Sequence[int],
             task._was_signalled = True
 
     with handling_stop_signals(on_signal), process_hooks():
-        channel.send("ready", initial_memory)
+        channel.send("ready", None)
         while task := tasks.get():
             outcome = execute(cast(Task, task), task._wait_for_stop)
             flush_output()
@@ -174,6 +175,10 @@ def _listen(channel: Channel, tasks: queue.SimpleQueue[RemoteTask | None]) -> No
             elif kind == "stop":
                 task._was_revoked = value
                 task.stop.set()
+            elif kind == "replace":
+                # A slot is idle until this process has exited. Python calls this function to wait
+                # for threads, before it runs the exit handlers and flushes the files.
+                vars(threading)["_shutdown"] = lambda: None
             else:
                 task._replies.put(value)
     tasks.put(None)

@@ -31,6 +31,7 @@ from ._signals import SIGNAL_SPREAD, Shutdown
 KILL_AFTER = 2.0
 _STACK_TIME = 0.5  # A child has this long to write its stack.
 _EXIT_TIME = 10.0  # A child has this long to exit, or to transfer the rest of a message.
+_MAX_IMPORT_BACKOFF = 30.0
 _MAX_STACK = 16 << 10
 _MEASURING_SHARE = 0.05  # Measuring a large process is slow, and takes at most this part of a CPU.
 
@@ -66,6 +67,10 @@ class ProcessPool:
 
 class PoolFailed(SystemExit):
     """The pool has no processes. As for any exit, the entry is lost without using an attempt."""
+
+
+class _ImportFailed(ChildProcessError):
+    """A child has died before it had imported the application."""
 
 
 class PoolRunner:
@@ -122,12 +127,29 @@ class PoolRunner:
     def resume(self) -> None:
         """Replaces a spent child, and then lets the cluster fill the slot again."""
         if self._is_spent:
-            self.close()
-            if not self._stopping.is_set:
-                self.start()
+            self._replace_child()
         if task := self._withheld_by:
             self._withheld_by = None
             task._withhold_slots(-1)
+
+    def _replace_child(self) -> None:
+        """Retries an import that fails, because it has worked before and the other slots go on."""
+        if self._child and not self._stopping.is_set:
+            self._child.announce_replacement()
+        self.close()
+        backoff = 1.0
+        while not self._stopping.is_set:
+            try:
+                self.start()
+                return
+            except PoolFailed as error:
+                if not isinstance(cause := error.__cause__, _ImportFailed):
+                    raise
+                self.close()
+                log.error("%s while it imported the application; trying again in %g s", cause,
+                          backoff)
+            self._stopping.wait(backoff)
+            backoff = min(2 * backoff, _MAX_IMPORT_BACKOFF)
 
     def _withhold_slot(self, task: Task) -> None:
         if not self._withheld_by:
@@ -179,12 +201,21 @@ class _Child:
         """Also returns if the child dies in a shutdown, whose signal it may not handle yet."""
         if self._is_starting:
             self._is_starting = False
+            error: type[ChildProcessError] = _ImportFailed
+            sources = [self._channel.socket, self._lifeline]
             with contextlib.suppress(ConnectionError):
-                if self._channel.socket in _wait_for([self._channel.socket, self._lifeline], None):
-                    self._initial_memory = self._channel.receive()[1]
-                    return
+                while self._channel.socket in _wait_for(sources, None):
+                    kind, value = self._channel.receive()
+                    if kind == "ready":
+                        return
+                    self._initial_memory, error = value, ChildProcessError
             if not self._stopping.wait(SIGNAL_SPREAD):
-                raise ChildProcessError(f"a new process {self._cause_of_death()}")
+                raise error(f"a new process {self._cause_of_death()}")
+
+    def announce_replacement(self) -> None:
+        """Makes the child exit without waiting for its threads when it is closed."""
+        with contextlib.suppress(OSError):
+            self._channel.send("replace", None)
 
     def run(self, task: Task, pool: ProcessPool,
             before_report: Callable[[], None]) -> Outcome | Failure:
