@@ -155,14 +155,19 @@ def bulk(n: Node) -> None:
     same("a retry spans pages", n.json("queue retry bulk --all --state delayed")["retried"], ids)
     same("a dry run counts", n.out("queue purge bulk --type t --dry-run"), "1100 entries would be purged\n")
     same("a purge spans pages", [n.json("queue purge bulk --type t --yes")["purged"], n.entries("bulk")], [1_100, kept])
-    for typed, status, left in [(b"yes\n", 1, kept), (b"bulk\n", 0, [])]:
-        keyboard, terminal = pty.openpty()
-        os.write(keyboard, typed)
-        done = subprocess.run(n.cluster.command("a", "queue", "purge", "bulk"), stdin=terminal, stdout=terminal, stderr=terminal,
-                              timeout=TIMEOUT)
+    n.out("queue set empty")
+    for words, typed, status in [("purge bulk", b"yes\n", 1), ("purge bulk", b"bulk\n", 0), ("cancel bulk --all", b"bulk\n", 0),
+                                 ("purge empty", b"empty\n", 0)]:
+        queue, (keyboard, terminal) = words.split()[1], pty.openpty()
+        left = n.entries(queue) if status else []
+        with subprocess.Popen(n.cluster.command("a", "queue", *words.split()), stdin=terminal, stdout=terminal, stderr=terminal) as asking:
+            os.close(terminal)
+            os.read(keyboard, 1)
+            left += n.add(f"{queue} t newer")
+            os.write(keyboard, typed)
+            same(f"{words}, answered with {typed!r}, keeps an entry that was added after the question", [asking.wait(TIMEOUT), n.entries(queue)],
+                 [status, left])
         os.close(keyboard)
-        os.close(terminal)
-        same(f"a purge at a terminal is answered with {typed!r}", [done.returncode, n.entries("bulk")], [status, left])
 
 
 def concurrent_retries(n: Node) -> None:

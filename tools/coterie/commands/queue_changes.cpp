@@ -55,24 +55,30 @@ class entry_changer {
   }
 
   int discard() {
-    if (selection_.ids.empty() && !selection_.confirmed) confirm();
-    run([this] {
+    auto filter = selection_.filter;
+    if (selection_.ids.empty() && !selection_.confirmed) filter.range = confirm();
+    run([&] {
       for (const auto id : selection_.ids) change_one(id);
-      if (selection_.ids.empty()) change(selection_.filter);
+      if (selection_.ids.empty()) change(filter);
     });
     common_.as_json ? print(json{{"queue", name_}, {verb_, count_}}) : print_count(verb_);
     return check_ids(" that can still be cancelled");
   }
 
  private:
-  void confirm() const {
+  /// Asks the user, and returns the range of the entries that existed before the question.
+  wire::entry_range confirm() {
     const auto effect =
         fmt::format("all {}entries of {} would be {}", selection_.is_filtered ? "matching " : "", name_, verb_);
     if (::isatty(STDIN_FILENO) != 1 || ::isatty(STDERR_FILENO) != 1)
       throw command_error(wrong_usage, effect + ": add --yes to confirm, or --dry-run to count them");
+    wire::entry_range existing{.before = 0};
+    each_entry_page(common_, node_, name_, {.max = 1, .newest_first = true},
+                    [&](const auto& page) { existing.before = page.front().entry.id + 1; });
     complain(effect + ", and this cannot be undone. Type the name of the queue to confirm:");
     if (line_source(STDIN_FILENO).next() != name_)
       throw command_error(failed, "that is not the name of the queue: nothing was changed");
+    return existing;
   }
 
   void run(const std::function<void()>& changes) const {

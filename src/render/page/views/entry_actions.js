@@ -5,7 +5,6 @@ import {checkbox, confirmByName, showDialog} from '../core/dialog.js';
 import {h, put} from '../core/dom.js';
 import {entryCount} from '../core/format.js';
 import {route} from '../core/routes.js';
-import {said} from '../core/state.js';
 
 /// The colour of each state, and the member of a queue's statistics that counts it.
 export const entryStates = {
@@ -39,11 +38,20 @@ function confirmChange(verb, queue, subject, scope = '') {
 let bulkChange = null;
 export const stopBulkChange = () => bulkChange?.abort();
 
+/// Returns the id of a queue's newest entry in any state, or 0. Entries that are added later have higher ids.
+export async function newestEntryId(queue) {
+  for (let after = null; ;) {
+    const {items, next} = await request('GET', 'entries', {name: queue, newest_first: true, limit: 1, after});
+    if (items.length || !next) return BigInt(items[0]?.id ?? 0);
+    after = next;
+  }
+}
+
 /// Requests all pages of entries and shows the progress. Stopping waits for the current page, so the count is exact.
 async function forAllPages(method, query, summary, expected) {
   if (bulkChange) throw new Error('another bulk action is in progress');
   bulkChange = new AbortController();
-  let count = 0, after = null;
+  let count = 0, {after} = query;
   put('done');
   try {
     do {
@@ -62,19 +70,22 @@ async function forAllPages(method, query, summary, expected) {
   }
 }
 
-/// Counts the entries that a change would affect, asks the user, and applies it. `q` has the queue's statistics.
-async function changeEntries(verb, q, filter) {
+/// Counts the entries that a change would affect, asks the user, and applies it to those that existed before the count.
+async function changeEntries(verb, queue, filter) {
+  const origin = route, newest = await newestEntryId(queue), q = await request('GET', 'queues', {name: queue});
   const states = affectedStates(verb, filter.state), anyState = states.length === Object.keys(entryStates).length;
   const conditions = [filter.failed && 'an error', filter.group && `the group “${filter.group}”`, filter.type && `the type “${filter.type}”`,
     filter.search && `the text “${filter.search}”`].filter(Boolean).join(' and ');
-  const query = {name: q.name, ...filter, state: states.join()};
+  // A position in a listing is the range of ids that remains, without its two ends.
+  const query = {name: q.name, ...filter, state: states.join(), after: `0-${newest + 1n}`};
   let expected = anyState ? entryTotal(q) : states.reduce((sum, s) => sum + q[entryStates[s].counter], 0);
-  // The statistics cover neither conditions nor the individual states of finished entries, and a zero may be outdated.
-  if (conditions || !expected) {
-    const origin = route, {count, stopped} = await forAllPages('GET', {...query, limit: 1000}, n => `${entryCount(n)} counted`);
-    if (stopped || route !== origin) return null;
+  // The statistics cover neither conditions nor the individual states of finished entries.
+  if (conditions || Number.isNaN(expected)) {
+    const {count, stopped} = await forAllPages('GET', {...query, limit: 1000}, n => `${entryCount(n)} counted`);
+    if (stopped) return null;
     expected = count;
   }
+  if (route !== origin) return null;
   const scope = [!anyState && ` in the state ${states.join(' or ')}`, conditions && ` with ${conditions}`].filter(Boolean).join('');
   if (!expected) return `${q.name} has no entries${scope}`;
   const confirmed = await confirmChange(verb, q.name, entryCount(expected), scope);
@@ -84,10 +95,10 @@ async function changeEntries(verb, q, filter) {
   return (unfinished ? 'Stopped: ' : '') + summary(count);
 }
 
-function changeMatching(verb, q) {
+function changeMatching(verb, queue) {
   const filter = entryFilter(route.query), typed = entryFilter(Object.fromEntries(new FormData(document.querySelector('form.filter'))));
   if (Object.keys(filter).some(key => (typed[key] || '') !== (filter[key] || ''))) throw new Error('the filter was edited, so press Apply first');
-  return changeEntries(verb, q, filter);
+  return changeEntries(verb, queue, filter);
 }
 
 export const entryTotal = q => q.length + q.taken + q.aside + q.finished;
@@ -102,6 +113,6 @@ async function changeEntry(verb, queue, id) {
 
 for (const verb of Object.keys(entryChanges)) {
   actions[verb] = id => changeEntry(verb, route.name, id);
-  actions[`${verb} all matching`] = (_, data) => changeMatching(verb, data.main);
+  actions[`${verb} all matching`] = (_, data) => changeMatching(verb, data.main.name);
 }
-actions['Retry dead letters'] = queue => changeEntries('Retry', said.queues.shown.find(q => q.name === queue), {state: 'dead'});
+actions['Retry dead letters'] = queue => changeEntries('Retry', queue, {state: 'dead'});

@@ -5,7 +5,7 @@ import {confirmByName, field, showDialog} from '../core/dialog.js';
 import {h} from '../core/dom.js';
 import {entryCount} from '../core/format.js';
 import {href} from '../core/routes.js';
-import {entryTotal} from './entry_actions.js';
+import {entryTotal, newestEntryId} from './entry_actions.js';
 
 const controlLabels = {
   max_concurrency: 'Maximum concurrency', rate_limit: 'Rate limit (deliveries per period)', rate_period_ms: 'Rate period (seconds)',
@@ -61,8 +61,10 @@ Object.assign(actions, {
     const {count} = await request('DELETE', 'queue-keys', {name: queue, key: values.key});
     return count ? `The key ${values.key} is released` : `${queue} has no key ${values.key}`;
   },
-  async 'Delete queue'(queue, {main}) {
-    if (!await confirmByName('Delete queue', queue, `The queue, its settings and its ${entryCount(entryTotal(main))} are deleted permanently.`)) return null;
+  async 'Delete queue'(queue) {
+    const newest = await newestEntryId(queue), q = await request('GET', 'queues', {name: queue});
+    if (!await confirmByName('Delete queue', queue, `The queue, its settings and its ${entryCount(entryTotal(q))} are deleted permanently.`)) return null;
+    if (await newestEntryId(queue) > newest) throw new Error(`entries were added to ${queue} after the question, so it was not deleted`);
     await request('DELETE', 'queues', {name: queue});
     return `${queue} is deleted`;
   },
