@@ -39,7 +39,7 @@ COUNTERPARTS = {
     "queue entries --state": "EntryFilter.states",
 }
 # These options only limit the command's output, or say when it exits.
-CLI_ONLY = {"queue entries --all", "queue entries --max", "queue work --drain"}
+CLI_ONLY = {"queue entries --all", "queue entries --max", "queue work --drain", "queue work --drain-timeout"}
 
 
 def names_in(owner: str) -> set[str]:

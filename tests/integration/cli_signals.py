@@ -37,7 +37,7 @@ def has_started(mark):
 def wrappers(c):
     c.must("a", "queue", "add", "work", "t", "m")
     c.must("a", "journal", "append", "work", "t", "m")
-    for words in ["queue work work", "journal process work", "lock exec work", "lead workers"]:
+    for words in ["queue work work --drain-timeout 0s", "journal process work --drain-timeout 0s", "lock exec work", "lead workers"]:
         mark = c.folder / words
         process = c.nodes[words] = subprocess.Popen(c.command("a", *words.split(), "--", *wrapped(mark)))
         has_started(mark)
@@ -54,7 +54,7 @@ def wrappers(c):
 def second_signal(c):
     mark = c.folder / "interrupted"
     c.must("a", "journal", "append", "other", "t", "m")
-    process = c.nodes["consumer"] = subprocess.Popen(c.command("a", "journal", "process", "other", "--", *wrapped(mark)))
+    process = c.nodes["consumer"] = subprocess.Popen(c.command("a", "journal", "process", "other", "--drain-timeout", "0s", "--", *wrapped(mark)))
     has_started(mark)
     process.terminate()
     eventually(lambda: mark.read_text() == "orphaned")

@@ -47,7 +47,8 @@ class Cell:
         self.home.mkdir()
         os.mkfifo(self.home / "gate")
         subcommand = place if place in SUBCOMMANDS else "lock exec"
-        holder = "" if place == "job" else f'{shlex.join(cluster.command("a"))} {subcommand} {name} $OPTIONS --'
+        drain = " --drain-timeout 0s" if place in ("queue work", "journal process") else ""
+        holder = "" if place == "job" else f'{shlex.join(cluster.command("a"))} {subcommand} {name}{drain} $OPTIONS --'
         launchers = {"locked": f'echo $$ >holder; exec {holder} "$@"', "line": f"exec {line}",
                      "inner": f'exec {shlex.join(cluster.command("a", "lock", "exec", name + ".inner", "--"))} "$@"'}
         for file, text in {**SCRIPTS, **launchers}.items():

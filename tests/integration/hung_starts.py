@@ -88,7 +88,8 @@ class Trial(contextlib.ExitStack):
         self.start_node()
         if add := {"queue work": ["queue", "add"], "journal process": ["journal", "append"]}.get(subcommand):
             self.must(*add, "x", "type", "message")
-        owner = self.background([*inside, *self.nodes.command("a", *subcommand.split(), "x", "--", self.program)])
+        drain = ["--drain-timeout", "100ms"] if add else []
+        owner = self.background([*inside, *self.nodes.command("a", *subcommand.split(), "x", *drain, "--", self.program)])
         while subcommand == "answer" and not self.mount.is_awaited():  # A request fails until `answer` has subscribed.
             request = self.background(self.nodes.command("a", "ask", "x", "question", "--of", "a"))
             eventually(lambda request=request: self.mount.is_awaited() or request.poll() is not None)

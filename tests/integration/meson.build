@@ -40,6 +40,7 @@ scripts = [
   'init.py',
   'inspection_mock.py',
   'instances.py',
+  'interruptions.py',
   'job_orders.py',
   'job_output.py',
   'journals.py',

@@ -139,13 +139,14 @@ def large(c: cluster) -> None:
 
 def signals(c: cluster) -> None:
     (entry,) = add(c, "slow", "m")
-    worker = background(c, "a", "queue", "work", "slow", "--", "sh", "-c", "echo begun; exec sleep 600")
+    worker = background(c, "a", "queue", "work", "slow", "--drain-timeout", "0s", "--", "sh", "-c", "echo begun; exec sleep 600")
     eventually(worker.out)
     check("show has what runs on its node", [[r["id"] for r in shown(c, "slow", n)["running_here"]] for n in "ab"] == [[entry], []], shown(c, "slow"))
     check("what is taken can't be removed", queue(c, "remove", "slow", str(entry))[0] == 6)
     worker.process.send_signal(signal.SIGINT)
     check("Ctrl-C ends it", worker.process.wait(TIMEOUT) == 130, worker.errors())
-    worker = background(c, "a", "queue", "work", "slow", "--", "sh", "-c", "trap 'echo asked' TERM; echo $COTERIE_ATTEMPT; while :; do sleep 1; done")
+    worker = background(c, "a", "queue", "work", "slow", "--drain-timeout", "0s", "--",
+                        "sh", "-c", "trap 'echo asked' TERM; echo $COTERIE_ATTEMPT; while :; do sleep 1; done")
     check("what was cut off is no attempt", eventually(worker.out) == "1\n", worker.out())
     worker.process.terminate()
     check("a command is asked to end", eventually(lambda: "asked" in worker.out()))

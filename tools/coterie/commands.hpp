@@ -290,11 +290,15 @@ struct job_import_options {
 /// id belongs to a job that does other work.
 int job_import(const common&, const job_import_options&);
 
+/// `queue work` and `journal process` let their commands run for this long before they signal them.
+inline constexpr ms default_drain_timeout{5'000};
+
 // ---- journal.cpp
 struct journal_process_options {
   std::string name;
   std::uint32_t max = 100;
   bool follow = false;
+  ms drain_timeout = default_drain_timeout;
   std::string consumer;  ///< whose cursor moves; empty = the node's, here and below
   std::vector<std::string> command;
 };

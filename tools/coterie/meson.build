@@ -104,6 +104,7 @@ sources = files(
   'run/sample.cpp',
   'run/settings.cpp',
   'shell/account.cpp',
+  'shell/deferred_signals.cpp',
   'shell/directory_guard.cpp',
   'shell/line_writer.cpp',
   'shell/errors.cpp',

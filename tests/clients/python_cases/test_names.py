@@ -65,11 +65,11 @@ ONLY_IN_CLI = {
     "job list": "max-age", "job show": "max-age", "job history": "max-age",
     "job next": "zone dst-gap dst-overlap count",
     "job import": "system runner zone replace dry-run skip-problems id-prefix",
-    "queue add": "binary", "queue work": "drain result", "queue show": "max",
+    "queue add": "binary", "queue work": "drain drain-timeout result", "queue show": "max",
     "queue entries": "max all", "queue retry": "dry-run", "queue cancel": "dry-run yes",
     "queue purge": "dry-run yes",
     "journal peek": "stale max-age", "journal count": "stale max-age",
-    "journal process": "follow", "journal follow": "all",
+    "journal process": "follow drain-timeout", "journal follow": "all",
     "kv list": "max after max-age", "token add": "from"}
 
 

@@ -40,6 +40,7 @@ const OTHERWISE = Object.values({
   "only a terminal needs it": [
     "help", "dry-run", "yes", "all", "job import", "job next", "queue work --drain",
     "journal process --follow", "queue show --max", "queue entries --max", "kv list --max",
+    "drain-timeout",
   ],
   "the client has a method, a type or timeoutMs for it": [
     "max-wait", "queue add --wait", "queue add --binary", "queue work --result", "job add --local",

@@ -15,6 +15,7 @@
 #include "commands.hpp"
 #include "commands/crontab.hpp"
 #include "services/jobs/protocol.hpp"
+#include "shell/deferred_signals.hpp"
 #include "shell/local_times.hpp"
 #include "shell/output.hpp"
 #include "shell/text.hpp"
@@ -118,8 +119,10 @@ std::vector<imported_job> jobs_of(crontab& tab, const job_import_options& o, con
 
 /// Asks the node about each, some at a time; `take` gets the answer, which may be a failure.
 template <class Make, class Take>
-void ask_each(client& node, const std::vector<imported_job*>& jobs, ms patience, Make make, Take take) {
+void ask_each(client& node, const deferred_signals& signals, const std::vector<imported_job*>& jobs, ms patience,
+              Make make, Take take) {
   for (std::size_t begin = 0; begin < jobs.size(); begin += jobs_at_a_time) {
+    signals.check();
     std::map<std::uint64_t, imported_job*> waiting;
     for (std::size_t i = begin; i < std::min(begin + jobs_at_a_time, jobs.size()); ++i)
       waiting[node.queue(make(*jobs[i]), patience)] = jobs[i];
@@ -176,14 +179,17 @@ void add_jobs(client node, std::vector<imported_job>& all, bool replace, ms pati
     if (const auto* why = get_if<failure>(&answer)) return refuse_job(job, *why, tab);
     compare_job(job, client::expect<wire::job_list>(answer).jobs.at(0).job.config, tab);
   };
+  const deferred_signals signals;
+  node.interrupt_by(signals.fd());
   try {
-    ask_each(node, jobs, patience, request, take);
-    ask_each(node, existing, patience, look_up, compare);
-  } catch (const command_error&) {
+    ask_each(node, signals, jobs, patience, request, take);
+    ask_each(node, signals, existing, patience, look_up, compare);
+    signals.check();
+  } catch (const command_error& e) {
     const auto done = std::count_if(all.begin(), all.end(), [](const auto& job) { return !job.result.empty(); });
     complain(fmt::format("{} of {} jobs are known to be imported: import the file again, which leaves those unchanged",
                          done, all.size()));
-    throw;
+    signals.exit_with(signals.interruption().value_or(e));
   }
 }
 

@@ -40,12 +40,12 @@ int journal_append(const common& c, const std::string& name, const std::string& 
     throw command_error(wrong_usage,
                         "--idempotency-key identifies a single append, so it cannot be combined with the "
                         "argument '-', which reads one entry per line from standard input");
-  const auto add = [&](const std::vector<std::string>& lines) {
+  const auto add = [&](client& to, const std::vector<std::string>& lines) {
     wire::append_journal batch{name, "", {}, guard};
     for (const auto& line : lines) batch.items.push_back({type, line});
-    return node.ask(std::move(batch), c.patience()).ids;
+    return to.ask(std::move(batch), c.patience()).ids;
   };
-  import_lines(add, c.as_json);
+  import_lines(std::move(node), add, c.as_json);
   return ok;
 }
 
@@ -228,7 +228,7 @@ namespace {
 /// What the command said and how it ended.
 struct batch_verdict {
   std::optional<std::uint64_t> done, failed;
-  int status = 0;
+  int status = 0;  ///< It is 0 only if the command has succeeded without having been signalled.
 };
 
 class processing {
@@ -240,11 +240,10 @@ class processing {
     const auto watching = opt_.follow ? node_.send(wire::watch_journal{opt_.name, opt_.consumer}) : 0;
     for (;;) {
       const auto r = batch();
-      if (!opt_.follow) return r.value_or(ok);
+      if (!opt_.follow) return r.value_or(ok) == ok && signal_ != 0 ? 128 + signal_ : r.value_or(ok);
       if (r) {
-        // Again from the same entry, but not at once.
-        if (*r != ok && pause()) return 128 + signal_;
-        if (signal_ != 0) return 128 + signal_;
+        // After a failure, the same entries are delivered again, but not at once.
+        if (signal_ != 0 || (*r != ok && pause())) return 128 + signal_;
         continue;
       }
       if (wait_until_ready(watching)) return 128 + signal_;
@@ -261,12 +260,10 @@ class processing {
     take_signals();
     return signal_ != 0;
   }
+  /// The first signal is forwarded after the drain timeout, and any further one immediately.
   void take_signals() {
     while (const int s = signals_.next())
-      if (s != SIGCHLD) {
-        signal_ = s;
-        if (child_) child_->signal(s);
-      }
+      if (s != SIGCHLD) forward_at_ = in(std::exchange(signal_, s) == 0 ? opt_.drain_timeout : ms(0));
   }
 
   bool wait_until_ready(std::uint64_t watching) {
@@ -337,7 +334,7 @@ class processing {
     s.environment = {{"COTERIE_JOURNAL", opt_.name}};
     s.input = in[0];
     s.output = out[1];
-    child_.emplace(s);
+    child_process child(s);
     ::close(in[0]);
     ::close(out[1]);
     ::fcntl(in[1], F_SETFL, O_NONBLOCK);
@@ -348,15 +345,24 @@ class processing {
     batch_verdict v;
     std::optional<command_end> ended;
     bool open = true;
-    int input = in[1];
+    int input = in[1], forwarded = 0;
     while (!ended) {
+      if (std::chrono::steady_clock::now() >= forward_at_) {
+        child.signal(forwarded = signal_);
+        forward_at_ = deadline::max();
+      }
+      const auto left = std::chrono::ceil<ms>(forward_at_ - std::chrono::steady_clock::now());
       std::array<pollfd, 3> p{pollfd{signals_.fd(), POLLIN, 0}, pollfd{open ? out[0] : -1, POLLIN, 0},
                               pollfd{input, POLLOUT, 0}};
-      ::poll(p.data(), p.size(), 1'000);
+      ::poll(p.data(), p.size(), static_cast<int>(std::clamp(left, ms(0), ms(1'000)).count()));
       if (input >= 0 && p[2].revents != 0) feed(input, todo);
       if (open && p[1].revents != 0) open = read_some(out[0], v);
+      const bool was_stopping = signal_ != 0;
       take_signals();
-      ended = child_->try_wait();
+      ended = child.try_wait();
+      if (!ended && !was_stopping && signal_ != 0 && opt_.drain_timeout > ms(0))
+        complain(fmt::format("stopping: the command has {} to finish, unless you send another signal",
+                             human(opt_.drain_timeout)));
     }
     // What it had said, as much as a pipe holds. A service that it left behind may keep its output open.
     pollfd said{out[0], POLLIN, 0};
@@ -367,6 +373,10 @@ class processing {
     if (ended->start_error) throw *ended->start_error;
     if (const auto notice = ended->leftover_notice()) complain(*notice);
     v.status = ended->exit_status();
+    if (const int signal = forwarded != 0 ? forwarded : ended->service_signal; signal != 0 && v.status == 0) {
+      complain("the exit status 0 does not acknowledge the batch, because the command was signalled");
+      v.status = 128 + signal;
+    }
     return v;
   }
 
@@ -411,9 +421,9 @@ class processing {
   const signal_queue& signals_;
   client& node_;
   std::string rest_;
-  std::optional<child_process> child_;
   int signal_ = 0;
-  bool ready_ = false;  // entries have come since the last look
+  deadline forward_at_ = deadline::max();  // The command gets `signal_` then.
+  bool ready_ = false;                     // entries have come since the last look
 };
 
 /// Waits until the node has the entries that other nodes have acknowledged. Without a quorum its own entries must do.

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <functional>
 #include <optional>
+#include <utility>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -159,13 +160,13 @@ int queue_add(const common& c, const std::string& name, const queue_add_options&
     return ok;
   }
   std::ptrdiff_t empty_lines = 0;
-  const auto add = [&](const std::vector<std::string>& messages) {
+  const auto add = [&](client& to, const std::vector<std::string>& messages) {
     empty_lines += std::count(messages.begin(), messages.end(), "");
     wire::add_entries batch{name, std::vector(messages.size(), item)};
     for (std::size_t i = 0; i < messages.size(); ++i) batch.items[i].message = messages[i];
-    return node.ask(std::move(batch), c.patience()).ids;
+    return to.ask(std::move(batch), c.patience()).ids;
   };
-  import_lines(add, c.as_json);
+  import_lines(std::move(node), add, c.as_json);
   if (empty_lines > 0)
     complain(fmt::format("empty lines became entries with an empty message: {} in all", empty_lines));
   return ok;

@@ -35,6 +35,7 @@ struct queue_work_options {
   std::string name;
   std::uint32_t at_a_time = 1;
   bool drain = false;
+  ms drain_timeout = default_drain_timeout;
   bool stores_result = false;  ///< A command's standard output becomes the result of its entry.
   std::vector<std::string> command;
 };

@@ -31,8 +31,8 @@ void queue_task::renew(clock_pair until) {
 }
 
 void queue_task::stop() {
-  if (std::exchange(stopped_, true) || !command_) return;
-  command_->signal(SIGTERM);
+  if (command_ && command_->end()) return;
+  if (!std::exchange(stopped_, true) && command_) command_->signal(SIGTERM);
 }
 
 void queue_task::lose() {
@@ -58,15 +58,19 @@ std::optional<machine::entry_end> queue_task::outcome() const {
   if (!ended) return std::nullopt;
   if (ended->start_error) return end;
   const int status = ended->exit_status();
-  end.what = status == 0 ? done : status == EX_DATAERR ? refused : stopped_ ? handed_back : failed;
+  end.what = status == EX_DATAERR ? refused : was_signalled() ? handed_back : status == 0 ? done : failed;
   if (end.what == done) end.message = command_->captured_output();
   if (end.what == done || end.what == handed_back) return end;
   end.message = command_->failure_message();
   return end;
 }
 
+bool queue_task::has_quit() const {
+  return command_ && command_->end() && was_signalled() && command_->end()->exit_status() == 0;
+}
+
 bool queue_task::was_refused_lock() const {
-  return !stopped_ && command_ && command_->end() &&
+  return command_ && command_->end() && !was_signalled() &&
          command_->end()->exit_status() == own_error + status_of(errc::passive);
 }
 

@@ -26,7 +26,7 @@ class queue_task {
   /// Throws command_error if no process can be created.
   void begin(const queue_work_options&, const std::filesystem::path& socket, shared_output&);
   void renew(clock_pair until);
-  /// The command gets SIGTERM, or never begins.
+  /// The command gets SIGTERM, or never begins. One that has ended keeps its outcome.
   void stop();
   /// The same, and no renewal counts any more.
   void lose();
@@ -35,10 +35,15 @@ class queue_task {
   std::chrono::nanoseconds keep_deadline(std::chrono::nanoseconds grace);
   /// Returns the entry's outcome, once it is known.
   std::optional<machine::entry_end> outcome() const;
+  /// Returns true if the command has exited with 0 after a signal, so that it may have left its work unfinished.
+  bool has_quit() const;
   /// Returns true if the command has failed with the exit status of a `lock exec` whose request was refused.
   bool was_refused_lock() const;
 
  private:
+  /// The command must have ended.
+  bool was_signalled() const { return stopped_ || command_->end()->service_signal != 0; }
+
   wire::queue_entry entry_;
   clock_pair until_;
   std::optional<piped_command> command_;

@@ -90,19 +90,22 @@ class shift {
 
   void turn() {
     wait();
-    // Signals first: a command that got the same one has not failed.
-    const bool has_ended = take_signals();
+    // A command that has ended is collected before the node's stop request could take its outcome from it.
+    if (take_signals()) collect_commands();
     for (auto& w : calls_) hear(w);
-    if (has_ended) collect_commands();
     if (opt_.drain && !ending_) ask_if_drained();
     begin_one();
     for (auto& w : calls_)
       if (const auto worker = ending_ ? std::exchange(w.worker, {}) : std::nullopt) send(w, wire::end_work{*worker});
+    const bool stops = has_come(stop_at_), kills = has_come(kill_at_);
     for (auto& w : calls_)
       for (auto t = w.tasks.begin(); t != w.tasks.end();) {
-        if (ending_) t->stop();
+        if (t->command() == nullptr ? ending_ : stops) t->stop();
+        if (t->command() != nullptr && kills) t->command()->signal(SIGKILL);
         wake_in(t->keep_deadline(grace_of(ttl_)));
         const auto end = t->outcome();
+        if (t->has_quit())
+          say(fmt::format("the exit status 0 does not complete entry {}, because its command was signalled", t->id()));
         if (end) t->was_refused_lock() ? ask_for_state(w, *end) : report(w, *end);
         t = end ? w.tasks.erase(t) : std::next(t);
       }
@@ -118,6 +121,13 @@ class shift {
   }
 
   void wake_in(std::chrono::nanoseconds span) { wake_ = std::min(wake_, clock_type::now() + span); }
+
+  /// If the time has not come yet, the next wait ends at that time.
+  bool has_come(deadline time) {
+    if (clock_type::now() >= time) return true;
+    wake_ = std::min(wake_, time);
+    return false;
+  }
 
   void wait() {
     std::vector<pollfd> p{{at_.signals.fd(), POLLIN, 0}, {watches_output_ ? STDOUT_FILENO : -1, 0, 0}};
@@ -149,17 +159,21 @@ class shift {
     return has_ended;
   }
 
+  /// A further signal moves SIGTERM to the present, and SIGKILL to the time that SIGTERM had.
   void on_signal(int s) {
     end();
-    if (std::exchange(signal_, s) == 0) return;
-    for (auto& w : calls_)
-      for (auto& t : w.tasks)
-        if (t.command() != nullptr) t.command()->signal(SIGKILL);
+    if (std::exchange(signal_, s) != 0)
+      kill_at_ = std::exchange(stop_at_, clock_type::now());
+    else if (!is_idle() && opt_.drain_timeout > 0ms)
+      say(fmt::format("stopping: running commands have {} to finish, unless you send another signal",
+                      human(opt_.drain_timeout)));
   }
 
   void end() {
-    if (!std::exchange(ending_, true)) patience_ = in(common_.patience());
     wake_in(0ns);
+    if (std::exchange(ending_, true)) return;
+    patience_ = in(common_.patience());
+    stop_at_ = in(opt_.drain_timeout);
   }
 
   void end_by(const command_error& e) {
@@ -320,6 +334,7 @@ class shift {
   bool watches_output_ = true;
   bool ending_ = false;  // no command begins any more
   deadline patience_;    // then: until when the node's last answers are waited for
+  deadline stop_at_ = deadline::max(), kill_at_ = deadline::max();  // The commands get SIGTERM and SIGKILL then.
   int signal_ = 0;
   std::optional<command_error> error_;  // that it ends by
 };

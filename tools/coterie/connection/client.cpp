@@ -185,6 +185,7 @@ client::client(fs::path socket)
 client::client(client&& o) noexcept
     : socket_(std::move(o.socket_)),
       fd_(std::exchange(o.fd_, -1)),
+      interrupt_(o.interrupt_),
       last_call_(o.last_call_),
       in_(std::move(o.in_)),
       out_(std::move(o.out_)),
@@ -218,13 +219,13 @@ void client::flush() {
 
 void client::cancel(std::uint64_t call) { write(wire::encode_cancel(call), in(ms(1'000))); }
 
-bool wait_for(int fd, short what, deadline until) {
+bool wait_for(int fd, short what, deadline until, int interrupt) {
   for (;;) {
     const auto now = std::chrono::steady_clock::now();
     const auto left = std::chrono::ceil<ms>(std::clamp(until, now, now + ms(1'000'000)) - now);
-    pollfd p{fd, what, 0};
-    const int n = ::poll(&p, 1, static_cast<int>(left.count()));
-    if (n > 0) return true;
+    std::array p{pollfd{fd, what, 0}, pollfd{interrupt, POLLIN, 0}};
+    const int n = ::poll(p.data(), p.size(), static_cast<int>(left.count()));
+    if (n > 0) return p[0].revents != 0 || wait_for(fd, what, std::min(until, in(ms(1'000))));
     if (n < 0 && errno != EINTR) return true;  // the read or write says why
     if (until <= now) return false;
   }
@@ -236,7 +237,7 @@ void client::write(byte_view b, deadline until) {
     if (n > 0) {
       b = b.subspan(static_cast<std::size_t>(n));
     } else if (n < 0 && errno == EAGAIN) {
-      if (!wait_for(fd_, POLLOUT, until))
+      if (!wait_for(fd_, POLLOUT, until, interrupt_))
         throw command_error(
             timed_out,
             "the node does not read its control socket: it may be hung or overloaded, so run coterie doctor");
@@ -249,7 +250,7 @@ void client::write(byte_view b, deadline until) {
 }
 
 bool client::read_more(deadline until) {
-  if (!wait_for(fd_, POLLIN, until)) return false;
+  if (!wait_for(fd_, POLLIN, until, interrupt_)) return false;
   std::array<std::byte, 65'536> room;  // what is not read into is not looked at
   const auto n = ::recv(fd_, room.data(), room.size(), MSG_DONTWAIT);
   const int why = errno;

@@ -26,8 +26,9 @@ namespace coterie::command {
 
 using deadline = std::chrono::steady_clock::time_point;
 inline deadline in(ms d) { return std::chrono::steady_clock::now() + saturated(d); }
-/// For poll(2)'s events, or an error that the next call will tell. False: not by then.
-bool wait_for(int fd, short what, deadline);
+/// Waits for poll(2)'s events, or for an error that the next call will report. Returns false at the deadline, or one
+/// second after the descriptor `interrupt` has become readable.
+bool wait_for(int fd, short what, deadline, int interrupt = -1);
 
 /// A running node: the name that it gave its socket, and where that is.
 struct found_node {
@@ -69,6 +70,7 @@ class client {
   client(client&&) noexcept;
   client& operator=(client&& o) noexcept {
     std::swap(fd_, o.fd_);
+    std::swap(interrupt_, o.interrupt_);
     std::swap(socket_, o.socket_);
     std::swap(last_call_, o.last_call_);
     std::swap(in_, o.in_);
@@ -128,6 +130,8 @@ class client {
     throw command_error(
         failed, "the node sent an unexpected type of response: check that the CLI and the node have the same version");
   }
+  /// While this descriptor is readable, each wait for the node times out after a second.
+  void interrupt_by(int fd) { interrupt_ = fd; }
   int fd() const { return fd_; }
   const std::filesystem::path& socket() const { return socket_; }
 
@@ -138,7 +142,7 @@ class client {
   std::optional<answer> take_frame();
 
   std::filesystem::path socket_;
-  int fd_ = -1;
+  int fd_ = -1, interrupt_ = -1;
   std::uint64_t last_call_ = 0;
   bytes in_, out_;
   std::size_t taken_ = 0;  ///< of in_

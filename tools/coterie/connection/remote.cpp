@@ -4,7 +4,6 @@
 #include <cerrno>
 #include <memory>
 #include <optional>
-#include <thread>
 #include <utility>
 
 #include <netinet/in.h>
@@ -22,6 +21,7 @@
 #include "net/listening.hpp"
 #include "secure/key_file.hpp"
 #include "secure/tls.hpp"
+#include "shell/background_thread.hpp"
 
 namespace coterie::command {
 
@@ -160,7 +160,7 @@ int connect_remotely(const std::string& where) {
         fmt::format("{}: {}; check that this is the node's --control port and not one of its other ports", at->str(),
                     wrong),
         errc::bad_argument);
-  std::thread([l] { l->run(); }).detach();  // it ends with either side
+  start_background_thread([l] { l->run(); });  // it ends with either side
   return std::exchange(ours.fd, -1);
 }
 

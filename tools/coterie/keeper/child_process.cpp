@@ -124,6 +124,7 @@ void child_process::collect(int wait_options) {
   if (size == sizeof report) {
     end_ = {.wait_status = report.wait_status,
             .was_ctrl_c = report.was_ctrl_c,
+            .service_signal = report.service_signal,
             .start_error = start_error_of(report.start, options_),
             .leftovers = report.leftovers.data()};
     return;

@@ -12,6 +12,9 @@ namespace coterie::command {
 struct command_end {
   int wait_status = 0;
   bool was_ctrl_c = false;  ///< Ctrl-C has killed the command, and has not reached the caller.
+  /// This signal to stop was sent to all processes of the service, as systemd does, or else it is 0. The command may
+  /// have exited because of it, even if its owner has not received the signal yet.
+  int service_signal = 0;
   bool keeper_was_killed = false;
   std::optional<command_error> start_error{};  ///< The command's program has never run.
   std::string leftovers{};                     ///< These processes outlived the first one, and were killed.

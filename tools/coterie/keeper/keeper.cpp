@@ -50,13 +50,16 @@ class keeper {
   }
 
  private:
-  /// `kill $PPID` in the command is meant for `coterie`. Other senders, such as pkill, signal `coterie` themselves.
-  void take_signals() const {
+  /// `kill $PPID` in the command is meant for `coterie`. Other senders, such as systemd, signal `coterie` themselves,
+  /// and probably the command too.
+  void take_signals() {
     signalfd_siginfo info{};
     while (::read(signals_, &info, sizeof info) == sizeof info) {
       const auto number = static_cast<int>(info.ssi_signo);
       if (info.ssi_code == SI_USER && ::getpgid(static_cast<pid_t>(info.ssi_pid)) == options_.command)
         ::kill(options_.caller.pid, number);
+      else if (may_end(number) && (number != SIGHUP || !is_under_nohup()))
+        report_.service_signal = number;
     }
   }
 

@@ -23,6 +23,7 @@ struct start_failure {
 struct keeper_report {
   int wait_status = 0;
   bool was_ctrl_c = false;
+  int service_signal = 0;
   start_failure start{};
   std::array<char, 256> leftovers{};  ///< A zero byte ends the text.
 };

@@ -4,14 +4,14 @@
 #include <cerrno>
 #include <chrono>
 #include <condition_variable>
-#include <csignal>
 #include <mutex>
 #include <string_view>
-#include <thread>
 #include <utility>
 
 #include <poll.h>
 #include <unistd.h>
+
+#include "shell/background_thread.hpp"
 
 namespace coterie::command {
 
@@ -113,12 +113,7 @@ void line_writer::add(const std::string& line, kind k) {
   s.due += line;
   s.changed.notify_all();
   if (std::exchange(s.begun, true)) return;
-  // Signals are for the threads that wait for them.
-  sigset_t all, before;
-  ::sigfillset(&all);
-  ::pthread_sigmask(SIG_SETMASK, &all, &before);
-  std::thread([mine = state_] { mine->run(); }).detach();
-  ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
+  start_background_thread([mine = state_] { mine->run(); });
 }
 
 std::size_t line_writer::waiting() const {

@@ -10,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include "shell/deferred_signals.hpp"
 #include "shell/errors.hpp"
 
 namespace coterie::command {
@@ -47,8 +48,9 @@ std::string read_text(const std::string& file, std::size_t max_bytes) {
 
 bool line_source::read(bool wait) {
   if (ended_) return false;
-  pollfd p{fd_, POLLIN, 0};
-  if (::poll(&p, 1, wait ? -1 : 0) <= 0) return false;
+  std::array p{pollfd{fd_, POLLIN, 0}, pollfd{signals_ != nullptr ? signals_->fd() : -1, POLLIN, 0}};
+  if (::poll(p.data(), p.size(), wait ? -1 : 0) <= 0) return false;
+  if (signals_ != nullptr) signals_->check();
   std::array<char, 65'536> room;
   const auto n = ::read(fd_, room.data(), room.size());
   if (n < 0 && (errno == EINTR || errno == EAGAIN)) return true;

@@ -15,6 +15,8 @@
 
 namespace coterie::command {
 
+class deferred_signals;
+
 using settings::expand_home;
 
 /// A whole file as UTF-8. Throws command_error when it can't be read, is too large, or is no text.
@@ -25,7 +27,8 @@ std::string read_standard_input(const char* what, std::size_t max);
 /// Reads the lines of a descriptor, without their LF or CRLF. In input that has no LF at all, CR ends a line.
 class line_source {
  public:
-  explicit line_source(int fd) : fd_(fd) {}
+  /// With `signals`, each read throws their interruption once there is one.
+  explicit line_source(int fd, const deferred_signals* signals = nullptr) : fd_(fd), signals_(signals) {}
   /// Waits for it. Throws command_error for a read error, input that is not text, or a line of more than 16 MiB.
   std::optional<std::string> next();
   /// next() would give one at once.
@@ -36,6 +39,7 @@ class line_source {
  private:
   bool read(bool wait);
   const int fd_;
+  const deferred_signals* const signals_;
   text_decoder decoder_;
   std::string text_;
   std::size_t at_ = 0;

@@ -52,6 +52,9 @@ class journal_words : word_group {
         ->check(CLI::Range(1, 10'000))
         ->capture_default_str();
     x->add_flag("--follow", process_.follow, "Keep running, and process new entries as they arrive");
+    add_duration(
+        x, "--drain-timeout", [this](ms d) { process_.drain_timeout = d; },
+        "After a signal, let the command finish for this long before forwarding the signal to it [default: 5s]");
     add_consumer(x, process_.consumer);
     auto* n = add(g, "count", "Count the journal entries that this node has not processed yet",
                   [this] { return journal_count(c, name_, stale_, consumer_); });
@@ -119,7 +122,7 @@ void add_journal_words(grammar& g) {
   g.add_example("journal append", "coterie journal append orders created 'order 17' --idempotency-key order-17");
   g.add_note("journal process",
              "The command reads one JSON object per line from standard input. Entries are delivered again after a "
-             "failure or a crash, so the command must be idempotent.");
+             "failure, a forwarded signal or a crash, so the command must be idempotent.");
   g.add_example("journal process", "coterie journal process orders --consumer mail --follow -- ./send.py");
   g.add_note(
       "journal list",

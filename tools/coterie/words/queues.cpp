@@ -99,6 +99,9 @@ class queue_words : word_group {
         ->capture_default_str();
     w->add_flag("--drain", work_.drain,
                 "Exit once the queue has no entries ready for delivery and all its workers are idle");
+    add_span(w, "--drain-timeout", work_.drain_timeout,
+             "When the worker stops, let running commands finish for this long before sending them SIGTERM "
+             "[default: 5s]");
     w->add_flag("--result", work_.stores_result,
                 "Store each command's standard output as the result of its entry, if the queue has a result TTL. A "
                 "result larger than 64 KiB is discarded");
@@ -356,9 +359,10 @@ void add_queue_words(grammar& g) {
   g.add_example("queue add", "coterie queue add mail welcome ann@example.com --idempotency-key welcome-17");
   g.add_example("queue add", "coterie queue add mail digest - --priority 2 < addresses.txt");
   g.add_note("queue work",
-             "The command reads the entry as one line of JSON from standard input. Exit status 0 completes the entry, "
-             "and 65 rejects it, which makes it a dead letter. After any other status, the entry is retried with "
-             "backoff until it has no attempts left. The node must run on the same machine.");
+             "The command reads the entry as one line of JSON from standard input. Exit status 0 completes the entry "
+             "unless the command was signalled, and 65 rejects it, which makes it a dead letter. After any other "
+             "status, the entry is retried with backoff until it has no attempts left. The node must run on the same "
+             "machine.");
   g.add_note("queue work",
              "If the entry is cancelled or times out, the command receives SIGTERM, and SIGKILL within the node's "
              "session TTL; its exit status is then ignored. The command can call 'coterie queue progress' and 'coterie "
