@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <system_error>
+#include <vector>
 
 #include "coterie/abi.hpp"
 
@@ -31,9 +32,11 @@ struct restored {
   /// The index of the last replicated log entry that was restored. A restore does not reset fencing tokens or journal
   /// entry ids; they continue to increase.
   std::uint64_t index = 0;
-  /// A warning for the operator that the restore may have lost writes or made revoked API tokens valid again. Empty if
-  /// there is nothing to report.
+  /// A warning for the operator that the restore may have lost writes or job runs, or made revoked API tokens valid
+  /// again. Empty if there is nothing to report.
   std::string warning{};
+  /// The ids of the jobs whose due runs are recorded as lost, because the original cluster may have executed them.
+  std::vector<std::string> lost_jobs{};
 };
 
 /// What recover_from_home() does with a log entry that the member's saved state does not contain yet.

@@ -20,6 +20,7 @@
 #include "store/store.hpp"
 #include "threads/threads.hpp"
 #include "wire/codec.hpp"
+#include "zones/database.hpp"
 
 namespace coterie {
 namespace {
@@ -35,15 +36,28 @@ struct origin {
   std::string warning;
 };
 
-/// The saved state cannot know which of its tokens were revoked later, so the operator has to check them.
-std::string with_token_warning(const std::string& warning, const machine::machine& state) {
-  std::vector<std::string> names;
-  for (const auto& [name, token] : tokens_in(state).all()) names.push_back(name);
-  if (names.empty()) return warning;
-  return fmt::format(
-      "{}{}these API tokens were restored, even if they were revoked after this state was saved: {}. "
-      "Start the node without --api, and revoke unwanted ones with `coterie token remove NAME`",
-      warning, warning.empty() ? "" : "; ", fmt::join(names, ", "));
+/// Adds what the operator has to check, because the saved state cannot know what happened later.
+std::string with_warnings(const std::string& warning, const machine::machine& state,
+                          const machine::restored_jobs& jobs) {
+  std::vector<std::string> all, tokens;
+  if (!warning.empty()) all.push_back(warning);
+  for (const auto& [name, token] : tokens_in(state).all()) tokens.push_back(name);
+  if (!tokens.empty())
+    all.push_back(
+        fmt::format("these API tokens were restored, even if they were revoked after this state was saved: {}. "
+                    "Start the node without --api, and revoke unwanted ones with `coterie token remove NAME`",
+                    fmt::join(tokens, ", ")));
+  if (!jobs.lost.empty())
+    all.push_back(
+        fmt::format("the old cluster may have run these jobs after this state was saved, so their due runs are "
+                    "recorded as lost: {}. Start those that still have to run with `coterie job run ID`",
+                    fmt::join(jobs.lost, ", ")));
+  if (!jobs.paused.empty())
+    all.push_back(
+        fmt::format("these jobs were paused, because this machine does not know their time zones: {}. Install tzdata, "
+                    "and run `coterie job resume ID`, which skips the times that have passed",
+                    fmt::join(jobs.paused, ", ")));
+  return fmt::format("{}", fmt::join(all, "; "));
 }
 
 /// The home in the making. Until commit() it is an empty one.
@@ -84,8 +98,8 @@ class building {
     return store_->install_chunk(part);
   }
 
-  /// `rest` is what entries behind the stored state changed.
-  result<restored> commit(const origin& from, const machine::machine& m, disk::batch rest) {
+  /// Also stores the unsaved changes of `m`, which the entries after the saved state have made.
+  result<restored> commit(const origin& from, machine::machine m) {
     engine::new_cluster c;
     c.cluster = options_.cluster.empty() ? from.cluster : options_.cluster;
     c.set_origin(from.id);
@@ -95,6 +109,9 @@ class building {
     c.index = from.index;
     c.term = from.term;
     c.now = runtime::read_clocks().wall;
+    const auto rules = m.time_zones().empty() ? calendar::zone_set() : zones::load(zones::system_folder());
+    const auto jobs = engine::lose_due_runs(c, m, &rules);
+    auto rest = engine::state_writes(m);
     auto b = engine::first_node(c, m);
     rest.insert(rest.end(), std::make_move_iterator(b.begin()), std::make_move_iterator(b.end()));
     if (auto ok = store_->install_commit(rest); !ok) return tl::unexpected(ok.error());
@@ -104,7 +121,8 @@ class building {
     if (!image) return tl::unexpected(image.error());
     const auto found = engine::recover(*image, 1, 1, false);
     if (!found) return tl::unexpected(found.error());
-    return restored{c.cluster, found->state.acceptor.id.str(), from.index.value, with_token_warning(from.warning, m)};
+    return restored{c.cluster, found->state.acceptor.id.str(), from.index.value, with_warnings(from.warning, m, jobs),
+                    jobs.lost};
   }
 
   /// Returns only the tokens and the records that founding changes. The new cluster takes all other records as they
@@ -172,7 +190,7 @@ result<restored> from_snapshot(const std::filesystem::path& file, const new_home
   if (in.peek() != std::ifstream::traits_type::eof())
     return fail(errc::bad_argument,
                 fmt::format("{} has extra data after the end of the snapshot: use another copy", file.string()));
-  return home->commit({first.cluster, first.id, first.index, first.term, {}}, home->memory(), {});
+  return home->commit({first.cluster, first.id, first.index, first.term, {}}, home->memory());
 }
 
 // ---- from the home of a node that is stopped -----------------------------------------------------------------------
@@ -276,8 +294,7 @@ result<restored> from_home_once(const std::filesystem::path& old, const new_home
   const auto last = r.log.last();
   const auto term = r.log.entries.empty() ? r.log.snapshot.term : r.log.entries.back().term;
   const auto warning = fmt::format("{}", fmt::join(*warnings, "; "));
-  auto made =
-      home->commit({r.acceptor.committed->cluster, r.acceptor.id, last, term, warning}, m, engine::state_writes(m));
+  auto made = home->commit({r.acceptor.committed->cluster, r.acceptor.id, last, term, warning}, std::move(m));
   if (made && how.before) made->index = *how.before - 1;
   return made;
 }

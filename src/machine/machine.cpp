@@ -122,6 +122,14 @@ applied machine::apply(log_index index, term_number term, command&& c) {
   return out;
 }
 
+void machine::change_saved_state(wall_time now, const std::function<void(turn&)>& change) {
+  std::vector<happening> unreported;
+  const auto stamp = std::max(now, globals_.last_stamp), aged = stamp - globals_.leapt;
+  turn t{*this, registry_, globals_,   stats_, {},           {},   stamp,           {},
+         {},    max_,      unreported, data_,  newest_level, aged, globals_.removed};
+  change(t);
+}
+
 answer machine::admit(turn& t, command_body& body) {
   if (level_of(body) > globals_.level)
     return refuse(errc::unavailable, "not all members support this operation yet: upgrade the cluster's other nodes");

@@ -41,6 +41,9 @@ class machine {
   /// move from its members.
   applied apply(log_index, term_number, command&&);
   applied apply(log_index index, term_number term, const command& c) { return apply(index, term, command(c)); }
+  /// Calls `change` with a turn at the time `now` that belongs to no entry. Only the founding of a new cluster from
+  /// saved state may do this, because that state has no log and no other replica yet.
+  void change_saved_state(wall_time now, const std::function<void(turn&)>& change);
   /// Returns the changes since the last call, which must be written in this order.
   std::vector<write> take_writes();
   std::size_t unsaved() const;

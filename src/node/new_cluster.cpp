@@ -32,7 +32,15 @@ constexpr std::chrono::milliseconds longest = std::chrono::hours(24 * 365 * 10);
 }  // namespace
 
 bool concerns_first_node(const machine::record& r) {
-  return r.is_in<machine::kernel_records>() || holds_alternative<machine::client_record>(r);
+  return r.is_in<machine::kernel_records>() || holds_alternative<machine::client_record>(r) ||
+         holds_alternative<machine::job_record>(r);
+}
+
+machine::restored_jobs lose_due_runs(const new_cluster& c, machine::machine& state, const calendar::zone_set* zones) {
+  machine::restored_jobs jobs;
+  state.change_saved_state(c.now,
+                           [&](machine::turn& t) { jobs = state.state<machine::job_table>().lose_due_runs(t, zones); });
+  return jobs;
 }
 
 disk::batch first_node(const new_cluster& c, const machine::machine& state) {

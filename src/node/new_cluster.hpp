@@ -10,6 +10,7 @@
 #include "base/planted_bug.hpp"
 #include "base/time.hpp"
 #include "machine/machine.hpp"
+#include "services/jobs/jobs.hpp"
 #include "swim/genesis.hpp"
 
 namespace coterie::engine {
@@ -29,6 +30,10 @@ struct new_cluster {
   void set_origin(cluster_id old) { nonce = swim::nonce_for_copy_of(old); }
 };
 
+/// Records the job runs that the old cluster may have started as lost, so that the new one does not repeat them. Call
+/// this before first_node(), and store the state's writes with its result.
+machine::restored_jobs lose_due_runs(const new_cluster&, machine::machine& state, const calendar::zone_set*);
+
 /// For an empty disk, together with the state itself. The old members are marked as removed; their sessions are kept
 /// and expire, so that what they held is given on.
 ///
@@ -36,7 +41,7 @@ struct new_cluster {
 /// clients remember is given again: entries (of which fences are made), ids of journals and revisions of the kv store
 /// go on far behind. Only a program of this version makes the first node, so the state has the newest feature level.
 disk::batch first_node(const new_cluster&, const machine::machine& state);
-/// Returns true if first_node() needs this record in its state. A caller may omit the others to save memory.
+/// Returns true if these functions need this record in their state. A caller may omit the others to save memory.
 bool concerns_first_node(const machine::record&);
 
 }  // namespace coterie::engine

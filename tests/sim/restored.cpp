@@ -51,6 +51,7 @@ std::optional<new_home> make_home(const test::memory_disk& copy, bool tail, engi
                                                   .max_items = std::numeric_limits<std::size_t>::max(),
                                                   .max_bytes = std::numeric_limits<std::size_t>::max()})
                               .items);
+  engine::lose_due_runs(c, m, nullptr);
   auto rest = engine::state_writes(m);
   for (auto& op : engine::first_node(c, m)) rest.push_back(std::move(op));
   home.disk.install_commit(rest);

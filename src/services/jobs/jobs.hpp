@@ -23,6 +23,12 @@ struct run_count {
   std::size_t all = 0, in_places = 0;  ///< and those that take a place on its node
 };
 
+/// The ids of the jobs that a restore or recovery has affected, in order.
+struct restored_jobs {
+  std::vector<std::string> lost;    ///< They have runs that are recorded as lost, or will be when their sessions end.
+  std::vector<std::string> paused;  ///< Their times are due, but cannot be computed without the rules of their zones.
+};
+
 class job_table final : public service_state {
  public:
   using commands = job_commands;
@@ -65,6 +71,11 @@ class job_table final : public service_state {
   /// Jobs whose next times were worked out by other rules than these; at most so many.
   retime_jobs outdated(wall_time now, const calendar::zone_set*, std::size_t max) const;
   std::vector<std::string_view> time_zones() const override;
+
+  // ---- job_restore.cpp ----
+  /// Prepares saved jobs for a new cluster. The old one may have started any run that was due up to the stamp, so those
+  /// are recorded as lost. Jobs with rerun_if_lost stay as they are.
+  restored_jobs lose_due_runs(turn&, const calendar::zone_set*);
 
   // ---- what duties go through ----
   using id_set = std::set<std::string_view>;
@@ -170,6 +181,10 @@ class job_table final : public service_state {
   bool make_room_for_report(turn&, const std::string& prefix);
   /// Within change() of that job: else it might be the one that makes room.
   void on_failure(turn&, const job_record&, const job_run_record&);
+  // ---- job_restore.cpp ----
+  void record_lost(turn&, job_record&, job_run_record);
+  bool lose_owed_runs(turn&, job_record&);
+  bool lose_times(turn&, job_record&, const calendar::zone_rules&);
   // ---- job_owners.cpp: the rules below level 4 ----
   answer assign(turn&, const assign_job&, const registry&);
   /// Returns true if the job has no owner, or one that may no longer run it.

@@ -9,6 +9,7 @@ sources += files(
   'job_lists.cpp',
   'job_outcomes.cpp',
   'job_owners.cpp',
+  'job_restore.cpp',
   'job_runs.cpp',
   'job_times.cpp',
   'jobs.cpp',

@@ -51,7 +51,11 @@ std::string run_arguments(const backup_options& o, const restored& r) {
 int tell(const common& c, const backup_options& o, const new_home& first, const restored& r,
          const json& more = json::object()) {
   if (c.as_json) {
-    json all{{"cluster", r.cluster}, {"cluster_id", r.cluster_id}, {"index", r.index}, {"warning", or_null(r.warning)}};
+    json all{{"cluster", r.cluster},
+             {"cluster_id", r.cluster_id},
+             {"index", r.index},
+             {"warning", or_null(r.warning)},
+             {"lost_jobs", r.lost_jobs}};
     all.update(more);
     print(all);
     return ok;
