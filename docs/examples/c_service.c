@@ -254,12 +254,12 @@ static void on_state(void* user, int state) {
   _Exit(1);
 }
 
-/* Every instance schedules the job, and an existing one is kept. This also waits until the cluster has a quorum. */
+/* Every instance schedules the job, which updates an existing one. This also waits until the cluster has a quorum. */
 static void schedule_report(void) {
   coterie_job* job = coterie_job_new();
   must(coterie_job_text(job, "runner", "report"));
   must(coterie_job_number(job, "every", 1000));
-  while (finish(coterie_job_schedule(node, "shop.report", job, 0)) != COTERIE_OK) {
+  while (finish(coterie_job_schedule(node, "shop.report", job, COTERIE_JOB_UPDATE)) != COTERIE_OK) {
     fprintf(stderr, "waiting for the cluster: %s\n", coterie_why());
     sleep(1);
   }

@@ -483,9 +483,17 @@ int coterie_job_text(coterie_job*, const char* name, const char* text);
 /* Sets an option that is a number, a duration, a time or a boolean (0 or 1), such as `every` or `retries`. */
 int coterie_job_number(coterie_job*, const char* name, int64_t number);
 
-/* Creates the job `id`. An existing job is kept unless `replace` is nonzero. The result number is 1 if the job was
- * created or changed, and otherwise 0. */
-coterie_call* coterie_job_schedule(coterie_node*, const char* id, const coterie_job*, int replace);
+/* What coterie_job_schedule() does with an existing job; see coterie::if_exists in coterie/jobs.hpp. */
+enum coterie_if_exists { COTERIE_JOB_KEEP = 0, COTERIE_JOB_REPLACE = 1, COTERIE_JOB_UPDATE = 2 };
+/* Creates the job `id`. `if_exists` is a coterie_if_exists, usually COTERIE_JOB_UPDATE. The result number is 1 if the
+ * job was created or changed, and otherwise 0. */
+coterie_call* coterie_job_schedule(coterie_node*, const char* id, const coterie_job*, int if_exists);
+/* Reads a job's definition. The result number is 1 if the job exists, and otherwise 0. Each item is one option, called
+ * `name`. If `more` is 0, `value` is its string, and otherwise `number` is its number. */
+coterie_call* coterie_job_get(coterie_node*, const char* id);
+/* Transfers the definition from a completed coterie_job_get() call to the caller, who can change and schedule it.
+ * Unlike the items, it preserves the types of parameters. Returns NULL if the call holds no definition. */
+coterie_job* coterie_call_take_job(coterie_call*);
 /* Removes a job. The result number is 1 if it existed, and otherwise 0. A run in progress continues, and can overlap
  * with a new job that has this id. */
 coterie_call* coterie_job_unschedule(coterie_node*, const char* id);

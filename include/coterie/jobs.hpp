@@ -192,6 +192,7 @@ struct job_options {
   /// keys in job_run::params: `job`, `outcome`, `message`, `scheduled` (Unix time in milliseconds), `attempt` and `run`
   /// (the run number to pass to job_service::output()).
   std::string on_failure{};
+  friend bool operator==(const job_options&, const job_options&) = default;
 };
 
 /// Information about one execution of a job. The job's callback receives it as its argument.
@@ -242,7 +243,7 @@ struct run_details {
   bool has_output = false;   ///< True if the run produced output, even if the output has since been deleted.
 };
 
-/// A job's configuration and current status.
+/// A job's definition and current status. Passing `config` and `options` to schedule_job() changes nothing.
 struct job_details {
   std::string id;
   /// The node that is running the job, or that would be chosen if a run started now. Empty if no node can run the job.
@@ -255,12 +256,16 @@ struct job_details {
   std::uint64_t version = 0;
   bool runnable = false;  ///< True if an active node has registered the callback named by job_config::runner.
   bool paused = false;
+  job_options options{};
 };
 
 /// Selects what schedule_job() does if a job with the same id already exists.
 enum class if_exists {
-  keep,     ///< Leave the existing job unchanged, even if its configuration differs.
-  replace,  ///< Replace the job's configuration. An identical configuration changes nothing.
+  keep,     ///< Leave the existing job unchanged, even if its definition differs.
+  replace,  ///< Like `update`, but a job that runs once, immediately, runs again if its definition differs.
+  /// Give the job the new definition. An identical one changes nothing, and a paused job stays paused. If both
+  /// definitions have the schedule `once{}`, the job gets the new options but no second run.
+  update,
 };
 
 // ---- The job service
@@ -295,18 +300,17 @@ class [[gnu::visibility("default")]] job_service {
   void set_concurrency(std::size_t concurrency);
   void set_concurrency(std::size_t concurrency, std::error_code&);
 
-  /// Creates a job with the given id. If the job already exists, `if_exists` decides whether it is kept or replaced.
+  /// Creates a job with the given id, or updates the existing one unless `if_exists` says otherwise.
   /// Returns true if the job was created or changed. The call is atomic, so several nodes can safely schedule the same
   /// job at once. Replacing a job neither skips nor duplicates a run.
   ///
   /// If a one-time job is already overdue by more than job_config::catch_up, the call logs a warning and returns false.
   /// Fails with errc::bad_name, errc::bad_cron (thrown as cron_error), errc::bad_argument or errc::limit.
-  bool schedule_job(std::string_view id, const job_config&, if_exists = if_exists::keep);
+  bool schedule_job(std::string_view id, const job_config&, if_exists = if_exists::update);
   bool schedule_job(std::string_view id, const job_config&, if_exists, std::error_code&);
-  /// Creates the job `id` with additional job_options. If the job already exists, `if_exists` decides whether it is
-  /// kept or replaced. Returns true if the job was created or changed. Pass the options again whenever you replace the
-  /// job; otherwise they are reset to their defaults.
-  bool schedule_job(std::string_view id, const job_config&, const job_options&, if_exists = if_exists::keep);
+  /// Schedules the job `id` in the same way, with additional job_options. They are part of the definition, so a later
+  /// call without them resets them to their defaults.
+  bool schedule_job(std::string_view id, const job_config&, const job_options&, if_exists = if_exists::update);
   bool schedule_job(std::string_view id, const job_config&, const job_options&, if_exists, std::error_code&);
   /// Creates a job with a generated id and returns the id.
   std::string schedule_job(const job_config&);
@@ -372,7 +376,7 @@ class [[gnu::visibility("default")]] job_service {
                                                 std::error_code&) const;
 
   // ---- Asynchronous forms of the functions above (see coterie/async.hpp)
-  async_call<bool> async_schedule_job(std::string_view id, const job_config& config, if_exists how = if_exists::keep);
+  async_call<bool> async_schedule_job(std::string_view id, const job_config& config, if_exists how = if_exists::update);
   async_call<bool> async_schedule_job(std::string_view id, const job_config& config, const job_options& options,
                                       if_exists how);
   async_call<std::string> async_schedule_job(const job_config& config, const job_options& options = {});

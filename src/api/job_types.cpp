@@ -109,6 +109,7 @@ job_details details_of(const wire::job_info& i) {
   d.version = i.job.version;
   d.runnable = i.runnable;
   d.paused = i.job.paused;
+  d.options = {i.job.config.tags, i.job.config.keep, i.job.config.after, i.job.config.on_failure};
   return d;
 }
 

@@ -272,7 +272,8 @@ result<wire::add_job> job_to_add(job_core& c, std::string_view id, const job_con
   if (const auto* cron = std::get_if<calendar::cron_schedule>(&add.job.config.when))
     if (const auto warning = calendar::cron_warning(cron->expression); !warning.empty())
       c.node->host->report(log_level::warn, warning);
-  add.job.replace = how == if_exists::replace;
+  add.job.replace = how != if_exists::keep;
+  add.job.no_rerun = how == if_exists::update;
   add.local = config.mode == run_mode::local;
   return add;
 }
@@ -288,7 +289,7 @@ errand<bool> add_named(job_core& c, std::string_view id, const job_config& confi
         if (added) return added->changed;
         // Hosts schedule their jobs at each start, also those that ran long ago and have left the table.
         if (!added.error().message.starts_with(machine::time_has_passed)) return tl::unexpected(added.error());
-        host->report(log_level::warn, fmt::format("job '{}' was not created: {}", id, added.error().message));
+        host->report(log_level::warn, fmt::format("job '{}' was not scheduled: {}", id, added.error().message));
         return false;
       });
 }

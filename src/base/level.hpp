@@ -152,6 +152,8 @@ inline constexpr feature_level pruned_instances = 9;
 
 /// Data directories have stored format 13.
 inline constexpr feature_level format_13 = 10;
+/// A job that runs once, immediately, can get new options without running again.
+inline constexpr feature_level updated_jobs = 10;
 /// A node's farewell covers every invalidation that it has accepted.
 inline constexpr feature_level exact_farewells = 10;
 }  // namespace level_with

@@ -265,11 +265,11 @@ constexpr auto all_shapes = std::to_array<shape>({
 
     // Jobs
     {"job_order",
-     "A job definition. Specify exactly one of `cron`, `every_ms` and `at`, or only `after`. `retry_pause_ms` is the "
-     "retry backoff. `except` lists the dates to skip, such as `2026-12-24`, or `12-24` for every year. "
-     "docs/services/jobs.md explains the options.",
+     "A job definition. Specify exactly one of `cron`, `every_ms`, `at` and `immediately`, or only `after`. "
+     "`retry_pause_ms` is the retry backoff. `except` lists the dates to skip, such as `2026-12-24`, or `12-24` for "
+     "every year. docs/services/jobs.md explains the options.",
      "runner:string cron?:string zone?:string dst_gap?:(shift|skip|at_transition) dst_overlap?:(automatic|first|both) "
-     "every_ms?:integer at?:time begin?:time end?:time after?:string params?:object "
+     "every_ms?:integer at?:time immediately?:boolean begin?:time end?:time after?:string params?:object "
      "on_misfire?:(fire_once|skip|fire_all) catch_up_ms?:integer on_overlap?:(skip|allow|queue_one|cancel_running) "
      "rerun_if_lost?:boolean jitter_ms?:integer retries?:integer retry_pause_ms?:integer keep_ms?:integer "
      "tags?:object on_failure?:string except?:[string]"},
@@ -287,12 +287,12 @@ constexpr auto all_shapes = std::to_array<shape>({
      "id:string version:integer changed:boolean next:time? warning?:string"},
     {"job_patch", "A request to pause or resume a job.", "paused:boolean"},
     {"job",
-     "A job. `params` and any excluded dates (`except`) are included only when the job is requested by its ID. "
-     "`instance` has the newest active run.",
+     "A job. `definition`, which PUT accepts as it is, `params` and any excluded dates (`except`) are included only "
+     "when the job is requested by its ID. `instance` has the newest active run.",
      "id:string runner:string schedule:string zone:string? mode:(once_per_cluster|local) owner:string? next:time? "
      "last:time? last_outcome:string? paused:boolean runnable:boolean waiting:boolean tags:object after:string? "
      "on_failure:string? last_success:time? version:integer instance?:string params?:object except?:[string] "
-     "as_of?:as_of"},
+     "definition?:job_order as_of?:as_of"},
     {"job_list", "A page of jobs.", "items:[job] next:string? as_of?:as_of"},
     {"run",
      "One run in a job's history. `outcome` is null while the run is active, and `by_hand` marks a manually started "
@@ -504,6 +504,7 @@ constexpr auto all_options = std::to_array<option>({
     {"release_keys", "boolean", "Also release the idempotency keys of the entries."},
     {"remote", "boolean",
      "Receive only messages that were published on other nodes or, with `client`, by other clients."},
+    {"replace", "boolean", "Run a job with `immediately` again if its definition has changed."},
     {"request", "integer", "The sequence number of the write that requested the lock."},
     {"resent_after", "integer",
      "Marks a retry of a write with idempotency keys. The value is the highest log index that the client had seen "

@@ -2,6 +2,7 @@ sources = files(
   'cluster.cpp',
   'documents.cpp',
   'items.cpp',
+  'job_definition.cpp',
   'metrics.cpp',
 )
 

@@ -25,6 +25,7 @@ CLASSES = {
 # Java expresses these options differently.
 COUNTERPARTS = {
     "job add --param": "JobConfig.withParameter",
+    "job add --params": "JobConfig.withParameters",
     "job add --replace": "Scheduler.putJob",
     "job add --tag": "JobConfig.tags",
     "journal append --fence": "Journal.guard",

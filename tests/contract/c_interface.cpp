@@ -340,6 +340,32 @@ TEST_CASE("job definitions from C") {
   CHECK(end_of(coterie_job_pause(w.n, "j")) == COTERIE_NOT_FOUND);
 }
 
+TEST_CASE("a job's definition can be read and scheduled again in C") {
+  using namespace std::chrono;
+  two_languages w;
+  CHECK(number_of(coterie_job_get(w.n, "j")) == 0);
+  const coterie::wall_time begin = sys_days(2100y / 1 / 1);
+  const coterie::job_config config{.runner = "r",
+                                   .when = coterie::interval{1h, begin, {}, {December / 24, 2100y / 3 / 1}},
+                                   .params = {{"n", coterie::job_param(1.0)}},
+                                   .retries = 3};
+  w.other.n.jobs().schedule_job("j", config, coterie::job_options{.tags = {{"disk", "big"}}, .keep = 1h});
+  const auto read = succeeds(coterie_job_get(w.n, "j"));
+  const c_job taken(coterie_call_take_job(read.get())), rebuilt(coterie_job_new());
+  CHECK(coterie_call_take_job(read.get()) == nullptr);
+  CHECK(number_of(coterie_job_schedule(w.n, "j", taken.get(), COTERIE_JOB_UPDATE)) == 0);
+
+  for (std::size_t i = 0; const auto* item = coterie_call_item(read.get(), i); ++i)
+    CHECK((item->more != 0 ? coterie_job_number(rebuilt.get(), item->name, static_cast<std::int64_t>(item->number))
+                           : coterie_job_text(rebuilt.get(), item->name, item->value)) == COTERIE_OK);
+  CHECK(number_of(coterie_job_schedule(w.n, "j", rebuilt.get(), COTERIE_JOB_UPDATE)) == 1);
+  const auto stored = w.other.n.jobs().details("j").value();
+  auto with_strings = config;
+  with_strings.params["n"] = coterie::job_param(std::string("1"));
+  CHECK(stored.config == with_strings);
+  CHECK(stored.options == coterie::job_options{.tags = {{"disk", "big"}}, .keep = 1h});
+}
+
 TEST_CASE("job runners in C") {
   two_languages w;
   auto& jobs = w.other.n.jobs();

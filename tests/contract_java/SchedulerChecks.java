@@ -107,7 +107,7 @@ final class SchedulerChecks {
     var next = b().scheduler().getJobDetails("plugin:job").get().next().get()
         .atZone(ZoneId.of("Asia/Kolkata"));
     need(next.getHour() % 4 == 0 && next.getMinute() == 0, "next run at " + next);
-    need(!b().scheduler().scheduleJob("plugin:job", job("x").every(ofSeconds(9)))
+    need(!b().scheduler().scheduleJobIfAbsent("plugin:job", job("x").every(ofSeconds(9)))
         && jobs.getJobDetails("plugin:job").get().runner().equals("plugin.runner"), "overwritten");
     jobs.runNow("plugin:job");
     var id = jobs.scheduleJobWithGeneratedId(job("second").at(Instant.now().plusMillis(500)));

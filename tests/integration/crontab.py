@@ -89,9 +89,9 @@ def two_crontabs(c):
     check("a line with other variables fails the import, and the others are added", results(got) == (1, ["kept", "added"], [2]), got)
     check("the error names the way to keep both", "--id-prefix" in json.loads(got[2].splitlines()[-1])["message"], got[2])
     got = run("staging", "--runner", "other")
-    check("another runner fails it too", results(got) == (1, ["kept"], [2]) and "the runner 'cron'" in got[2], got)
+    check("another runner fails it too", results(got) == (1, ["kept"], [2]) and "differs in --runner" in got[2], got)
     got = run("staging", "--zone", "Pacific/Chatham")
-    check("another time zone does not", results(got) == (0, ["kept"], []), got)
+    check("and so does another time zone", results(got) == (1, ["kept"], [2]) and "differs in --zone" in got[2], got)
     got = run("production", "--id-prefix", "production.")
     check("an id prefix imports both", results(got) == (0, ["added"], []), got)
     for job, app in ((first, "staging"), ("production." + first, "production")):

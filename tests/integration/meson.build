@@ -41,6 +41,7 @@ scripts = [
   'inspection_mock.py',
   'instances.py',
   'interruptions.py',
+  'job_definitions.py',
   'job_orders.py',
   'job_output.py',
   'journals.py',

@@ -263,9 +263,10 @@ struct job_add_options {
   std::string id, every, at, runner, misfire = "fire_once", overlap = "skip";
   cron_options cron;
   std::vector<std::string> params, except, tags;
+  std::string typed_params;  ///< A JSON object.
   std::string begin, end, jitter, retry_pause, keep, after, on_failure;
   std::uint32_t retries = 0;
-  bool replace = false, rerun_if_lost = false, local = false;
+  bool replace = false, rerun_if_lost = false, local = false, immediately = false;
 };
 int job_add(const common&, const job_add_options&);
 int job_list(const common&, const std::string& id, const stale_options&);  ///< with an id: job show

@@ -29,6 +29,7 @@ sources = files(
   'commands/import.cpp',
   'commands/instance.cpp',
   'commands/job.cpp',
+  'commands/job_arguments.cpp',
   'commands/job_orders.cpp',
   'commands/journal.cpp',
   'commands/key.cpp',

@@ -189,6 +189,10 @@ const coterie_page* coterie_call_page(coterie_call* call) {
                                                     [&] { return call->gift.page ? &call->gift.page->view : nullptr; });
 }
 
+coterie_job* coterie_call_take_job(coterie_call* call) {
+  return coterie::c::when_over<coterie_job*>(call, [&] { return call->gift.job.release(); });
+}
+
 coterie_lease* coterie_call_take_lease(coterie_call* call) {
   return coterie::c::when_over<coterie_lease*>(call, [&] {
     coterie_lease* taken = nullptr;

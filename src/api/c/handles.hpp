@@ -41,12 +41,17 @@ struct stored_page {
   const coterie_page view;
 };
 
+struct job_deleter {
+  void operator()(coterie_job* job) const { coterie_job_free(job); }
+};
+
 /// What a call gives.
 struct gift {
   std::uint64_t number = 0;
   std::vector<row> rows{};
   std::optional<lock_lease> lease{};
   std::unique_ptr<const stored_page> page{};
+  std::unique_ptr<coterie_job, job_deleter> job{};
 };
 
 }  // namespace coterie::c

@@ -1,8 +1,14 @@
 // Job definitions, runners and calls on jobs, for coterie.h.
 #include <algorithm>
 #include <array>
-#include <initializer_list>
+#include <chrono>
 #include <limits>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -18,6 +24,7 @@ struct coterie_job {
   std::optional<coterie::ms> every;
   std::optional<coterie::once> once;
   std::optional<coterie::wall_time> begin, end;
+  std::vector<coterie::day_off> except;
 };
 
 namespace coterie::c {
@@ -29,10 +36,16 @@ static_assert(COTERIE_RUN_FAILED == static_cast<int>(outcome::failed) &&
 
 [[noreturn]] void refuse_job(std::string why) { runtime::raise({errc::bad_argument, std::move(why)}); }
 
-/// `choices` lists the names of the enumerators in their order.
+// These list the names of the enumerators in their order.
+constexpr std::string_view gap_names[] = {"shift", "skip", "at_transition"};
+constexpr std::string_view repeated_time_names[] = {"automatic", "first", "both"};
+constexpr std::string_view misfire_names[] = {"fire_once", "skip", "fire_all"};
+constexpr std::string_view overlap_names[] = {"skip", "allow", "queue_one", "cancel_running"};
+constexpr std::string_view mode_names[] = {"once_per_cluster", "local"};
+
 template <class Enum>
-Enum choice_of(std::string_view name, std::string_view text, std::initializer_list<std::string_view> choices) {
-  const auto* found = std::find(choices.begin(), choices.end(), text);
+Enum choice_of(std::string_view name, std::string_view text, std::span<const std::string_view> choices) {
+  const auto found = std::find(choices.begin(), choices.end(), text);
   if (found == choices.end())
     refuse_job(fmt::format("the job option '{}' cannot be '{}': use one of {}", name, text,
                            fmt::join(choices.begin(), choices.end(), ", ")));
@@ -53,6 +66,21 @@ void set_pair(Map& to, std::string_view name, std::string_view text) {
   to.insert_or_assign(std::string(text.substr(0, at)), std::string(text.substr(at + 1)));
 }
 
+/// The number is YYYYMMDD, or MMDD for that day of every year.
+day_off day_of(std::string_view name, std::int64_t number) {
+  const auto n = narrowed<std::uint32_t>(name, number);
+  const auto day = std::chrono::month(n / 100 % 100) / std::chrono::day(n % 100);
+  if (!day.ok() || n > 99'991'231)
+    refuse_job(fmt::format("the job option '{}' cannot be {}: use YYYYMMDD or MMDD", name, number));
+  return n < 10'000 ? day_off(day) : day_off(std::chrono::year(static_cast<int>(n / 10'000)) / day);
+}
+
+std::int64_t number_of(const day_off& day) {
+  const auto* date = std::get_if<std::chrono::year_month_day>(&day);
+  const auto in_year = std::visit([](auto d) { return unsigned(d.month()) * 100 + unsigned(d.day()); }, day);
+  return std::int64_t{date != nullptr ? int(date->year()) : 0} * 10'000 + in_year;
+}
+
 void set_job_text(coterie_job& j, std::string_view name, std::string_view text) {
   if (name == "runner")
     j.config.runner = text;
@@ -61,15 +89,15 @@ void set_job_text(coterie_job& j, std::string_view name, std::string_view text) 
   else if (name == "zone")
     j.cron.zone = text;
   else if (name == "dst_gap")
-    j.cron.gap = choice_of<dst_gap>(name, text, {"shift", "skip", "at_transition"});
+    j.cron.gap = choice_of<dst_gap>(name, text, gap_names);
   else if (name == "dst_overlap")
-    j.cron.overlap = choice_of<dst_overlap>(name, text, {"automatic", "first", "both"});
+    j.cron.overlap = choice_of<dst_overlap>(name, text, repeated_time_names);
   else if (name == "on_misfire")
-    j.config.on_misfire = choice_of<misfire>(name, text, {"fire_once", "skip", "fire_all"});
+    j.config.on_misfire = choice_of<misfire>(name, text, misfire_names);
   else if (name == "on_overlap")
-    j.config.on_overlap = choice_of<overlap>(name, text, {"skip", "allow", "queue_one", "cancel_running"});
+    j.config.on_overlap = choice_of<overlap>(name, text, overlap_names);
   else if (name == "mode")
-    j.config.mode = choice_of<run_mode>(name, text, {"once_per_cluster", "local"});
+    j.config.mode = choice_of<run_mode>(name, text, mode_names);
   else if (name == "after")
     j.options.after = text;
   else if (name == "on_failure")
@@ -92,6 +120,8 @@ void set_job_number(coterie_job& j, std::string_view name, std::int64_t number) 
     j.begin = wall_time(span);
   else if (name == "end")
     j.end = wall_time(span);
+  else if (name == "except")
+    j.except.push_back(day_of(name, number));
   else if (name == "catch_up")
     j.config.catch_up = span;
   else if (name == "jitter")
@@ -115,11 +145,11 @@ schedule schedule_of(const coterie_job& j) {
     refuse_job("invalid schedule: set exactly one of 'cron', 'every' and 'at', or only 'after'");
   if (!is_cron && j.cron != cron_schedule())
     refuse_job("'zone', 'dst_gap' and 'dst_overlap' can be used only with 'cron'");
-  if (!is_cron && !j.every && (j.begin || j.end))
-    refuse_job("'begin' and 'end' can be used only with 'cron' or 'every'");
-  if (j.every) return interval{*j.every, j.begin, j.end};
+  if (!is_cron && !j.every && (j.begin || j.end || !j.except.empty()))
+    refuse_job("'begin', 'end' and 'except' can be used only with 'cron' or 'every'");
+  if (j.every) return interval{*j.every, j.begin, j.end, j.except};
   if (j.once) return *j.once;
-  return cron_schedule{j.cron.expression, j.cron.zone, j.cron.gap, j.cron.overlap, j.begin, j.end};
+  return cron_schedule{j.cron.expression, j.cron.zone, j.cron.gap, j.cron.overlap, j.begin, j.end, j.except};
 }
 
 std::uint64_t unix_ms(wall_time t) { return static_cast<std::uint64_t>(t.time_since_epoch().count()); }
@@ -134,6 +164,74 @@ std::vector<row> rows_of(const job_params& params) {
       rows.push_back({name, std::visit(as_string, std::get<job_param>(value))});
     }
   }
+  return rows;
+}
+
+/// Reverses schedule_of().
+coterie_job definition_of(const job_details& details) {
+  coterie_job j;
+  j.config = details.config;
+  j.options = details.options;
+  if (const auto* cron = std::get_if<cron_schedule>(&j.config.when)) {
+    j.cron = {cron->expression, cron->zone, cron->gap, cron->overlap};
+    j.begin = cron->begin;
+    j.end = cron->end;
+    j.except = cron->except;
+  } else if (const auto* repeated = std::get_if<interval>(&j.config.when)) {
+    j.every = repeated->every;
+    j.begin = repeated->first;
+    j.end = repeated->end;
+    j.except = repeated->except;
+  } else {
+    j.once = std::get<once>(j.config.when);
+  }
+  return j;
+}
+
+/// Lists the options in the form that set_job_text() and set_job_number() accept.
+std::vector<row> options_of(const coterie_job& j) {
+  std::vector<row> rows;
+  const auto text = [&](const char* name, std::string_view value) {
+    if (!value.empty()) rows.push_back({name, std::string(value)});
+  };
+  const auto choice = [&](const char* name, const auto& names, auto value) {
+    text(name, names[static_cast<std::size_t>(value)]);
+  };
+  const auto number = [&](const char* name, std::int64_t value) {
+    rows.push_back({name, {}, static_cast<std::uint64_t>(value), 1});
+  };
+  const auto length = [&](const char* name, std::optional<ms> value) {
+    if (value) number(name, value->count());
+  };
+  const auto moment = [&](const char* name, std::optional<wall_time> value) {
+    if (value) length(name, value->time_since_epoch());
+  };
+  const auto& c = j.config;
+  text("runner", c.runner);
+  if (!j.cron.expression.empty()) {
+    text("cron", j.cron.expression);
+    text("zone", j.cron.zone);
+    choice("dst_gap", gap_names, j.cron.gap);
+    choice("dst_overlap", repeated_time_names, j.cron.overlap);
+  }
+  length("every", j.every);
+  if (j.once) moment("at", j.once->at.value_or(wall_time()));
+  moment("begin", j.begin);
+  moment("end", j.end);
+  for (const auto& day : j.except) number("except", number_of(day));
+  text("after", j.options.after);
+  for (const auto& param : rows_of(c.params)) text("param", param.name + '=' + param.value);
+  for (const auto& [key, value] : j.options.tags) text("tag", key + '=' + value);
+  choice("mode", mode_names, c.mode);
+  choice("on_misfire", misfire_names, c.on_misfire);
+  if (c.catch_up != job_config().catch_up) length("catch_up", c.catch_up);
+  choice("on_overlap", overlap_names, c.on_overlap);
+  number("rerun_if_lost", c.rerun_if_lost);
+  length("jitter", c.jitter);
+  number("retries", c.retries);
+  length("backoff", c.retry_pause);
+  length("keep", j.options.keep);
+  text("on_failure", j.options.on_failure);
   return rows;
 }
 
@@ -180,15 +278,31 @@ int coterie_job_number(coterie_job* j, const char* name, std::int64_t number) {
   });
 }
 
-coterie_call* coterie_job_schedule(coterie_node* n, const char* id, const coterie_job* j, int replace) {
+coterie_call* coterie_job_schedule(coterie_node* n, const char* id, const coterie_job* j, int how) {
   using namespace coterie;
   return c::begin_call(n, [&](node& x) {
     c::need(j != nullptr, "the job definition");
     auto config = j->config;
     config.when = c::schedule_of(*j);
-    return x.jobs().async_schedule_job(c::text_of(id), config, j->options,
-                                       replace != 0 ? if_exists::replace : if_exists::keep);
+    const auto mode = how == COTERIE_JOB_KEEP     ? if_exists::keep
+                      : how == COTERIE_JOB_UPDATE ? if_exists::update
+                                                  : if_exists::replace;
+    return x.jobs().async_schedule_job(c::text_of(id), config, j->options, mode);
   });
+}
+
+coterie_call* coterie_job_get(coterie_node* n, const char* id) {
+  using namespace coterie;
+  return c::begin_call(
+      n, [&](node& x) { return x.jobs().async_details(c::text_of(id)); },
+      [](const std::optional<job_details>& found) {
+        c::gift g;
+        if (!found) return g;
+        g.number = 1;
+        g.job.reset(new coterie_job(c::definition_of(*found)));
+        g.rows = c::options_of(*g.job);
+        return g;
+      });
 }
 
 coterie_call* coterie_job_unschedule(coterie_node* n, const char* id) {

@@ -1,40 +1,21 @@
 #include "gateway/routes/job_json.hpp"
 
-#include <limits>
+#include <utility>
 
 #include <fmt/format.h>
 
 #include "calendar/crontab_times.hpp"
+#include "render/job_definition.hpp"
 
 namespace coterie::gateway {
 
 namespace {
 
-machine::job_param param_from(const std::string& name, const json& v) {
-  if (v.is_boolean()) return v.get<bool>();
-  if (v.is_string()) return v.get<std::string>();
-  if (v.is_number_float()) return v.get<double>();
-  const bool too_large = v.is_number_unsigned() && v.get<std::uint64_t>() > std::numeric_limits<std::int64_t>::max();
-  if (v.is_number_integer() && !too_large) return v.get<std::int64_t>();
-  refuse(
-      errc::bad_argument,
-      fmt::format("the job parameter '{}' must be a string, a 64-bit number, a boolean, or an array of these", name));
-}
-
 machine::job_params params_from(const json* all) {
-  machine::job_params out;
-  if (all == nullptr) return out;
-  if (!all->is_object()) refuse(errc::bad_argument, "'params' must be an object");
-  for (const auto& [name, v] : all->items()) {
-    std::vector<machine::job_param> list;
-    if (v.is_array())
-      for (const auto& one : v) list.push_back(param_from(name, one));
-    if (v.is_array())
-      out[name] = std::move(list);
-    else
-      out[name] = param_from(name, v);
-  }
-  return out;
+  if (all == nullptr) return {};
+  auto params = render::parse_params(*all);
+  if (!params) refuse(params.error().code, params.error().message);
+  return std::move(*params);
 }
 
 std::vector<calendar::day_off> excluded_days(const arguments& a) {
@@ -52,11 +33,13 @@ std::vector<calendar::day_off> excluded_days(const arguments& a) {
 }  // namespace
 
 calendar::schedule schedule_from(const arguments& a) {
-  const bool is_cron = a.has("cron"), repeats = a.has("every_ms");
-  if (const auto n = int(is_cron) + int(repeats) + int(a.has("at")); n > 1 || (n == 0 && !a.has("after")))
+  const bool is_cron = a.has("cron"), repeats = a.has("every_ms"), is_once = a.has("at"),
+             is_immediate = a.flag("immediately");
+  if (const auto n = int(is_cron) + int(repeats) + int(is_once) + int(is_immediate);
+      n > 1 || (n == 0 && !a.has("after")))
     refuse(errc::bad_argument,
-           "invalid schedule: specify exactly one of 'cron', 'every_ms' and 'at', or only 'after' for a job that "
-           "follows another job");
+           "invalid schedule: specify exactly one of 'cron', 'every_ms', 'at' and 'immediately', or only 'after' for a "
+           "job that follows another job");
   if (!is_cron && (a.has("zone") || a.has("dst_gap") || a.has("dst_overlap")))
     refuse(errc::bad_argument, "'zone', 'dst_gap' and 'dst_overlap' can be used only with 'cron'");
   if (!is_cron && !repeats && (a.has("begin") || a.has("end")))
@@ -65,7 +48,7 @@ calendar::schedule schedule_from(const arguments& a) {
   if (!is_cron && !repeats && !except.empty())
     refuse(errc::bad_argument, "'except' can be used only with 'cron' or 'every_ms'");
   if (repeats) return calendar::interval_schedule{*a.span("every_ms"), a.time("begin"), {{}, a.time("end"), except}};
-  if (a.has("at")) return calendar::once_schedule{a.time("at")};
+  if (is_once || is_immediate) return calendar::once_schedule{a.time("at")};
   if (!is_cron) return machine::job_config().when;
   const auto quartz = calendar::normalize_cron(a.text("cron"));
   if (!quartz) throw problem_of(quartz.error());
@@ -96,24 +79,12 @@ machine::job_config job_config_of(const arguments& a) {
   return c;
 }
 
-json json_of_params(const machine::job_params& all) {
-  const auto one = [](const machine::job_param& p) { return std::visit([](const auto& v) { return json(v); }, p); };
-  auto out = json::object();
-  for (const auto& [name, value] : all) {
-    const auto* list = std::get_if<std::vector<machine::job_param>>(&value);
-    out[name] = list == nullptr ? one(std::get<machine::job_param>(value)) : json::array();
-    if (list != nullptr)
-      for (const auto& p : *list) out[name].push_back(one(p));
-  }
-  return out;
-}
-
 json json_of_due(const machine::job_run_record& run, const machine::job_params& params) {
   return {{"job", run.job},
           {"scheduled", rfc3339(run.scheduled)},
           {"attempt", run.attempt},
           {"fence", std::to_string(run.fence)},
-          {"params", json_of_params(params)}};
+          {"params", render::json_of_params(params)}};
 }
 
 }  // namespace coterie::gateway

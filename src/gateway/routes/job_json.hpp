@@ -1,4 +1,4 @@
-// A job's configuration from JSON, and its parameters back.
+// A job's configuration from JSON, and its due runs as JSON.
 #pragma once
 
 #include "gateway/arguments.hpp"
@@ -11,7 +11,6 @@ namespace coterie::gateway {
 calendar::schedule schedule_from(const arguments&);
 /// Of the shape job_order.
 machine::job_config job_config_of(const arguments&);
-json json_of_params(const machine::job_params&);
 /// Returns the shape due_run.
 json json_of_due(const machine::job_run_record&, const machine::job_params&);
 

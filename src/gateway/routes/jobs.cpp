@@ -10,6 +10,7 @@
 #include "gateway/routes/table.hpp"
 #include "machine/limits.hpp"
 #include "render/items.hpp"
+#include "render/job_definition.hpp"
 #include "services/jobs/protocol.hpp"
 
 namespace coterie::gateway {
@@ -41,9 +42,10 @@ void show_job(exchange& x) {
   x.ask(wire::list_jobs{x.name, "", x.staleness()}, [&x](const wire::job_list& l) {
     if (l.jobs.empty()) refuse(errc::not_found, fmt::format("there is no job '{}'", x.name));
     auto j = render::to_json(l.jobs.front());
-    j["params"] = json_of_params(l.jobs.front().job.config.params);
-    for (const auto& day : calendar::bounds_of(l.jobs.front().job.config.when).except)
-      j["except"].push_back(render::format_day(day));
+    const auto definition = render::definition_of(l.jobs.front().job.config);
+    for (const auto* name : {"params", "except"})
+      if (definition.contains(name)) j[name] = definition[name];
+    j["definition"] = definition;
     x.reply(with_age(std::move(j), l.as_of));
   });
 }
@@ -55,11 +57,14 @@ json with_cron_warning(json reply, std::string_view cron) {
 
 void put_job(exchange& x) {
   if (x.asked.if_none_match.value_or("*") != "*") refuse(errc::bad_argument, "If-None-Match must be * on this route");
+  if (x.asked.if_none_match && x.query.flag("replace"))
+    refuse(errc::bad_argument, "'replace' cannot be combined with If-None-Match, which keeps an existing job");
   wire::add_job a;
   a.job.id = x.name;
   const auto body = x.body("job_order");
   a.job.config = job_config_of(body);
   a.job.replace = !x.asked.if_none_match;
+  a.job.no_rerun = a.job.replace && !x.query.flag("replace");
   for (const auto* other : {&a.job.config.runner, &a.job.config.after, &a.job.config.on_failure})
     if (!other->empty()) x.check_reach(*other);
   x.ask(std::move(a), [&x, cron = body.text("cron")](const wire::job_added& j) {
@@ -136,9 +141,9 @@ std::span<const route> job_routes() {
       {.method = "GET", .path = "jobs", .needs = role::read, .serve = list_jobs,
        .help = "List the jobs.", .options = "runner after limit stale max_age_ms", .answer = "job_list"},
       {.method = "GET", .path = "jobs/", .needs = role::read, .serve = show_job,
-       .help = "Get a job and its parameters.", .options = "stale max_age_ms", .answer = "job"},
+       .help = "Get a job and its definition.", .options = "stale max_age_ms", .answer = "job"},
       {.method = "PUT", .path = "jobs/", .needs = role::write, .serve = put_job,
-       .help = "Create or replace a job.", .options = "If-None-Match", .required = "body", .body = "job_order",
+       .help = "Create or update a job.", .options = "replace If-None-Match", .required = "body", .body = "job_order",
        .answer = "job_added",
        .session = session_use::optional},
       {.method = "PATCH", .path = "jobs/", .needs = role::write, .serve = patch_job,

@@ -163,6 +163,7 @@ struct ScheduleJob {
   offset @6 :Int16;
   rules @7 :UInt32;  # digest of the zone's rules
   retimed @8 :RetimedJob $C.optional;  # of the version that is replaced; null = its next time stays
+  noRerun @9 :Bool $C.since("updated_jobs");
 }
 
 struct RetimedJob {

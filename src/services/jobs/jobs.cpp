@@ -105,6 +105,11 @@ answer job_table::schedule(turn& t, const schedule_job& c, const registry& who) 
   if (auto no = may_not_follow(t, c)) return *no;
   if (known)
     if (auto wait = too_early(it->second, t)) return *wait;
+  if (known && c.no_rerun && is_immediate(it->second.config) && is_immediate(c.config)) {
+    change(it, [&](job_record& job) { set_config(job, c.config); });
+    t.happened.emplace_back(job_changed{c.id});
+    return done(it->second.version, 1);
+  }
   if (known && c.retimed) set_time(t, *c.retimed);  // right whatever comes of the rest
   const bool other_rules = known && t.level >= level_with::job_zones && c.retimed &&
                            c.retimed->version == it->second.version && c.retimed->rules != it->second.rules;
@@ -163,6 +168,15 @@ bool job_table::settles(const job_record& job, const schedule_job& c, const turn
   return !next || *next > t.stamp;
 }
 
+void job_table::set_config(job_record& job, const job_config& config) {
+  job.config = config;
+  ++job.version;
+  std::erase_if(job.owed, [&](const auto& run) {
+    return (run.what == outcome::lost && !config.rerun_if_lost) ||
+           (run.what == outcome::failed && run.retry > config.retries);
+  });
+}
+
 void job_table::replace(turn& t, map::iterator it, const schedule_job& c, const registry& who) {
   for (const auto& f : c.due) {
     auto& job = it->second;
@@ -183,17 +197,12 @@ void job_table::replace(turn& t, map::iterator it, const schedule_job& c, const 
     const bool keeps_next = t.level >= level_with::kept_next_times && job.config.when == c.config.when &&
                             std::holds_alternative<calendar::interval_schedule>(c.config.when) &&
                             (!c.next || job.next <= c.next);
-    job.config = c.config;
+    set_config(job, c.config);
     // The last time of the old version is none of the new one's.
     job.claimed.assign(t.level >= level_with::job_claims ? 1 : 0, {});
-    ++job.version;
     if (!keeps_next) job.next = c.next;
     job.offset = c.offset;
     job.rules = c.rules;
-    std::erase_if(job.owed, [&](const auto& run) {
-      return (run.what == outcome::lost && !job.config.rerun_if_lost) ||
-             (run.what == outcome::failed && run.retry > job.config.retries);
-    });
   });
   if (it->second.owner && !who.may_own(it->second.owner, it->second.config.runner)) set_owner(t, it, {});
   t.happened.emplace_back(job_changed{c.id});

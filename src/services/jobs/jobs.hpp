@@ -152,6 +152,8 @@ class job_table final : public service_state {
   void add_run(const job_run_record&);
   void remove_run(const job_run_record&);
   bool settles(const job_record&, const schedule_job&, const turn&, const registry&) const;
+  /// Begins a new version, and drops the repeated runs that it no longer asks for.
+  static void set_config(job_record&, const job_config&);
   void replace(turn&, map::iterator, const schedule_job&, const registry&);
   // ---- job_runs.cpp ----
   void owe(turn&, map::iterator, const fire_job&, const registry&);

@@ -17,6 +17,8 @@ feature_level level_of(const job_config& c) {
                    level_if(!c.after.empty() || !c.on_failure.empty(), level_with::job_outcomes)});
 }
 
+bool is_immediate(const job_config& c) { return c.when == calendar::schedule(calendar::once_schedule{}); }
+
 const char* to_string(outcome o) {
   switch (o) {
     case outcome::success:

@@ -51,6 +51,8 @@ struct job_config {
 
 /// False: it only runs after another job.
 bool has_times(const job_config&);
+/// Returns true if the job runs once, as soon as it is scheduled.
+bool is_immediate(const job_config&);
 
 /// Returns the feature level that these options need.
 feature_level level_of(const job_config&);
@@ -192,8 +194,10 @@ struct schedule_job {
   std::uint32_t rules = 0;         ///< digest of the zone's rules; 0 in another zone than UTC: the leader has none
   /// Corrects the version that is replaced, before its fires. They are void when an entry between gave it other rules.
   std::optional<retimed_job> retimed{};
+  bool no_rerun = false;  ///< Replacing an immediate job by another one changes its options, but adds no run.
   command_traits traits() const {
-    return {level_of(config), sender::any_node, effect::adds_data, resubmit::always, own_entry};
+    return {std::max(level_of(config), level_if(no_rerun, level_with::updated_jobs)), sender::any_node,
+            effect::adds_data, resubmit::always, own_entry};
   }
 };
 

@@ -39,7 +39,8 @@ final class JobsTest extends Fixture {
     var config = JobConfig.forJobRunnerKey("r").cron("0 0 0 1 1 ? 2199").zone("UTC")
         .onOverlap(JobConfig.Overlap.ALLOW).withParameters(parameters);
     assertTrue(jobs.scheduleJob(ODD, config) && !jobs.scheduleJob(ODD, config));
-    assertTrue(!jobs.scheduleJob(ODD, config.rerunIfLost()) && jobs.putJob(ODD, config));
+    assertTrue(!jobs.scheduleJobIfAbsent(ODD, config.rerunIfLost()));
+    assertTrue(jobs.scheduleJob(ODD, config) && !jobs.putJob(ODD, config));
     fails("bad_cron", () -> jobs.putJob("bad", JobConfig.forJobRunnerKey("r").cron("x")));
     jobs.pause(ODD);
     assertTrue(jobs.getJobDetails(ODD).get().paused());
@@ -66,6 +67,40 @@ final class JobsTest extends Fixture {
     assertTrue(running.ended().isSet());
     jobs.unscheduleJob(ODD);
     assertTrue(jobs.getJobDetails(ODD).isEmpty() && jobs.jobs().noneMatch(j -> j.id().equals(ODD)));
+  }
+
+  @Test
+  void definitionCanBeReadAndScheduledAgain() {
+    var jobs = a.scheduler();
+    var parameters = Map.of("whole", 1.0, "big", Long.MAX_VALUE, "map", Map.of("k", List.of(1L)));
+    jobs.scheduleJob("read", JobConfig.forJobRunnerKey("read").cron("0 3 1 1 *").zone("Asia/Tokyo")
+        .begin(Instant.parse("2100-01-01T00:00:00.001Z")).except("12-24").withParameters(parameters)
+        .retries(3, Duration.ofSeconds(7)).tags(Map.of("disk", "big")));
+    var definition = jobs.getJobDetails("read").get().definition().get();
+    assertEquals(7_000L, definition.toMap().get("retry_pause_ms"));
+    assertTrue(!jobs.scheduleJob("read", definition));
+    assertTrue(jobs.scheduleJob("read", definition.withParameter("more", true)));
+    assertEquals(parameters.get("map"), jobs.getJobDetails("read").get().parameters().get("map"));
+    jobs.unscheduleJob("read");
+  }
+
+  @Test
+  void immediateJobRunsAgainOnlyIfItIsReplaced() throws Exception {
+    var jobs = a.scheduler();
+    var runs = new LinkedBlockingQueue<Object>();
+    var config = JobConfig.forJobRunnerKey("migrate").immediately();
+    try (var runner = jobs.registerJobRunner("migrate",
+        run -> Result.done("" + runs.add(run.parameters().get("v"))))) {
+      jobs.scheduleJob("migrate", config.withParameter("v", 1));
+      assertEquals(1L, next(runs));
+      eventually(() -> jobs.history("migrate", 1).get(0).outcome().isPresent());
+      assertTrue(jobs.scheduleJob("migrate", config.withParameter("v", 2)));
+      assertTrue(jobs.getJobDetails("migrate").get().next().isEmpty());
+      assertEquals(1, jobs.history("migrate", 9).size());
+      jobs.putJob("migrate", config.withParameter("v", 3));
+      assertEquals(3L, next(runs));
+    }
+    jobs.unscheduleJob("migrate");
   }
 
   @Test

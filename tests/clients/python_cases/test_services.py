@@ -1,6 +1,7 @@
 """The public methods, aliases and `with` blocks that the conformance driver does not use."""
 
 import enum
+import functools
 from datetime import date, datetime, timedelta, timezone
 from unittest import mock
 from zoneinfo import ZoneInfo
@@ -159,6 +160,36 @@ def test_job_definitions(cluster, name):
         jobs.remove(name)
         removed = next(event for event in events if event.kind == "job.removed")
     assert removed.fields["job"] == name and removed in cluster.events() and not jobs.get(name)
+
+
+def test_a_definition_can_be_read_and_put_again(cluster, name):
+    jobs, begin = cluster.jobs, datetime(2100, 1, 1, 0, 0, 0, 1000, timezone.utc)
+    options = {"runner": name, "params": {"whole": 1.0, "big": 2**63 - 1}, "tags": {"disk": "big"},
+               "on_misfire": "fire_all", "catch_up": 0.007, "on_overlap": "allow", "jitter": 1.001,
+               "rerun_if_lost": True, "retries": 3, "retry_backoff": 7, "keep": 60,
+               "on_failure": "alarm"}
+    bounds = {"begin": begin, "end": begin + timedelta(900), "except_dates": ["12-24"]}
+    cron = {"cron": "0 0 3 * * ?", "zone": "Asia/Tokyo", "dst_gap": "skip", "dst_overlap": "both"}
+    for schedule in ({**cron, **bounds}, {"every": 90, **bounds}, {"at": begin}, {"after": "first"},
+                     {"immediately": True}):
+        assert jobs.put(name, **options, **schedule).changed
+        definition = jobs.get(name).definition
+        assert definition == {**options, **schedule}
+        assert not jobs.put(name, **definition).changed
+    jobs.remove(name)
+
+
+def test_an_immediate_job_runs_again_only_if_it_is_replaced(cluster, name):
+    put = functools.partial(cluster.jobs.put, name, runner=name, immediately=True)
+    with cluster.jobs.runner(name) as runner:
+        put(params={"v": 1})
+        take(runner).done()
+        eventually(lambda: cluster.jobs.history(name)[0].outcome)
+        updated = put(params={"v": 2})
+        assert (updated.changed, updated.next, len(cluster.jobs.history(name))) == (True, None, 1)
+        put(params={"v": 3}, replace=True)
+        with take(runner) as run:
+            assert run.params == {"v": 3}
 
 
 @both_modes

@@ -174,5 +174,32 @@ await test("job parameters are refused or arrive exactly", async () => {
   });
 });
 
+await test("a job's definition can be read and put again", async () => {
+  const options = '"runner":"none","every_ms":9000,"begin":"2100-01-01T00:00:00.001Z","retries":2';
+  const params = '{"snake_case":1.0,"id":9007199254740993,"text":"$& \\"}"}';
+  await send("PUT", "jobs/read", `{${options},"retry_pause_ms":7,"params":${params}}`);
+  const { definition } = await cluster.jobs.get("read");
+  assert.equal(definition.retryBackoffMs, 7);
+  assert(!(await cluster.jobs.put("read", { ...definition })).changed);
+  definition.params.text = "new";
+  await cluster.jobs.put("read", definition);
+  assert.equal((await cluster.jobs.get("read")).params.text, "new");
+});
+
+await test("an immediate job runs again only if it is replaced", async () => {
+  const { jobs } = cluster;
+  const put = (v, options) =>
+    jobs.put("migrate", { runner: "migrate", immediately: true, params: { v } }, options);
+  const seen = [];
+  const runner = await jobs.runner("migrate", ({ params }) => seen.push(params.v));
+  await put(1);
+  await eventually(async () => (await jobs.history("migrate"))[0]?.outcome === "success");
+  assert((await put(2)).changed);
+  await put(3, { replace: true });
+  await eventually(() => seen.includes(3));
+  assert.deepEqual([seen, (await jobs.history("migrate")).length], [[1, 3], 2]);
+  await runner.close();
+});
+
 await cluster.close();
 await finish();

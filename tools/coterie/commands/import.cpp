@@ -11,9 +11,11 @@
 #include <unistd.h>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "commands.hpp"
 #include "commands/crontab.hpp"
+#include "commands/job_arguments.hpp"
 #include "services/jobs/protocol.hpp"
 #include "shell/deferred_signals.hpp"
 #include "shell/local_times.hpp"
@@ -87,7 +89,6 @@ struct imported_job {
   machine::job_config config;
   std::optional<wall_time> next;
   std::string result;  ///< added, replaced, unchanged, kept (with other settings), refused; empty = nothing was done
-  bool conflicts = false;  ///< The job that was kept has another command, other variables or another runner.
 };
 
 /// Those whose zone this machine does not know are among the problems then.
@@ -148,14 +149,12 @@ void refuse_job(imported_job& job, const failure& why, crontab& tab) {
 
 /// Sets the result of a job whose id was taken. The parameter `command` includes the crontab's variables.
 void compare_job(imported_job& job, const machine::job_config& existing, crontab& tab) {
-  job.result = existing == job.config ? "unchanged" : "kept";
-  const auto command = existing.params.find("command");
-  const bool same_command = command != existing.params.end() && command->second == job.config.params.at("command");
-  job.conflicts = !same_command || existing.runner != job.config.runner;
-  if (!job.conflicts) return;
-  const auto difference = same_command ? fmt::format("the runner '{}'", existing.runner)
-                                       : std::string("another command or other variables");
-  tab.problems.push_back({job.line, fmt::format("the job {} already exists with {}", job.id, difference)});
+  const auto options = differing_options(existing, job.config);
+  job.result = options.empty() ? "unchanged" : "kept";
+  if (options.empty()) return;
+  const auto difference = existing.params != job.config.params ? std::string("has another command or other variables")
+                                                               : fmt::format("differs in {}", fmt::join(options, ", "));
+  tab.problems.push_back({job.line, fmt::format("the job {} already exists, and {}", job.id, difference)});
 }
 
 void add_jobs(client node, std::vector<imported_job>& all, bool replace, ms patience, crontab& tab) {
@@ -299,7 +298,7 @@ int job_import(const common& c, const job_import_options& o) {
   if (refused && !o.dry_run)
     throw command_error(failed,
                         "nothing was added: correct the reported lines, or leave them out with --skip-problems");
-  if (const auto n = std::ranges::count_if(jobs, &imported_job::conflicts); n > 0)
+  if (const auto n = std::ranges::count(jobs, "kept", &imported_job::result); n > 0)
     throw command_error(
         failed, fmt::format("{} not imported, because other jobs have the same ids: use --replace to overwrite those. "
                             "To keep both, remove any jobs that this import added, and repeat it with --id-prefix",

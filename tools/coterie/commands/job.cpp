@@ -2,16 +2,18 @@
 #include <algorithm>
 #include <array>
 #include <cctype>
-#include <charconv>
 #include <ctime>
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "calendar/crontab_times.hpp"
 #include "commands.hpp"
+#include "commands/job_arguments.hpp"
 #include "connection/answers.hpp"
 #include "coterie/jobs.hpp"
+#include "render/job_definition.hpp"
 #include "services/jobs/protocol.hpp"
 #include "shell/local_times.hpp"
 #include "shell/output.hpp"
@@ -69,12 +71,22 @@ std::optional<wall_time> next_time(const cron_schedule& cron, wall_time after) {
   }
 }
 
-machine::job_param param_of(const std::string& s) {
-  if (s == "true" || s == "false") return s == "true";
-  std::int64_t n = 0;
-  const auto r = std::from_chars(s.data(), s.data() + s.size(), n);
-  if (r.ec == std::errc{} && r.ptr == s.data() + s.size()) return n;
-  return s;
+machine::job_params params_of(const job_add_options& o) {
+  auto params =
+      render::parse_params(o.typed_params.empty() ? json::object() : json::parse(o.typed_params, nullptr, false));
+  if (!params)
+    throw command_error(
+        wrong_usage,
+        fmt::format(
+            "--params {}: expected a JSON object whose values are strings, numbers, booleans or arrays of these",
+            o.typed_params));
+  for (const auto& p : o.params) {
+    const auto eq = p.find('=');
+    if (eq == 0 || eq == std::string::npos)
+      throw command_error(wrong_usage, fmt::format("--param {}: write it as KEY=VALUE", p));
+    (*params)[p.substr(0, eq)] = param_of(p.substr(eq + 1));
+  }
+  return std::move(*params);
 }
 
 /// A time, or the beginning of a day in the job's zone.
@@ -117,11 +129,11 @@ machine::job_config config_of(const job_add_options& o) {
   c.runner = o.runner;
   c.after = o.after;
   c.on_failure = o.on_failure;
-  if (const auto times = !o.cron.expression.empty() + !o.every.empty() + !o.at.empty();
+  if (const auto times = !o.cron.expression.empty() + !o.every.empty() + !o.at.empty() + o.immediately;
       times > 1 || (times == 0 && o.after.empty()))
-    throw command_error(
-        wrong_usage,
-        "a job needs a schedule: specify one of --cron, --every and --at, or use --after to run it after another job");
+    throw command_error(wrong_usage,
+                        "a job needs a schedule: specify one of --cron, --every, --at and --immediately, or use "
+                        "--after to run it after another job");
   if (o.cron.expression.empty() && o.cron.zone != "UTC")
     throw command_error(wrong_usage,
                         "--zone requires --cron, because intervals and single times do not depend on a time zone");
@@ -155,13 +167,10 @@ machine::job_config config_of(const job_add_options& o) {
       throw command_error(wrong_usage, fmt::format("--at {}: expected a time such as 2026-11-21T02:30:00Z", o.at));
     c.when.emplace<2>();
     std::get<2>(c.when).at = *t;
+  } else if (o.immediately) {
+    c.when = calendar::once_schedule{};
   }
-  for (const auto& p : o.params) {
-    const auto eq = p.find('=');
-    if (eq == 0 || eq == std::string::npos)
-      throw command_error(wrong_usage, fmt::format("--param {}: write it as KEY=VALUE", p));
-    c.params[p.substr(0, eq)] = param_of(p.substr(eq + 1));
-  }
+  c.params = params_of(o);
   c.on_misfire = o.misfire == "skip"       ? machine::misfire_policy::skip
                  : o.misfire == "fire_all" ? machine::misfire_policy::fire_all
                                            : machine::misfire_policy::fire_once;
@@ -206,6 +215,16 @@ std::string zone_of_job(client& node, const std::string& id, const stale_options
   return "UTC";
 }
 
+/// Fails if the job that `job add` has left unchanged is not the one that it was given.
+void require_same(const wire::job_info& existing, const machine::job_config& wanted) {
+  if (const auto options = differing_options(existing.job.config, wanted); !options.empty())
+    throw command_error(failed,
+                        fmt::format("the job '{}' already exists, and differs in {}: add --replace to change it, or "
+                                    "see its definition with coterie job show",
+                                    existing.job.id, fmt::join(options, ", ")),
+                        errc::exists);
+}
+
 }  // namespace
 
 int job_add(const common& c, const job_add_options& o) {
@@ -216,6 +235,8 @@ int job_add(const common& c, const job_add_options& o) {
   job.replace = o.replace;
   auto node = c.connect();
   const auto added = node.ask(request{std::move(job), o.local}, c.patience());
+  if (!added.changed && !o.replace)
+    require_same(node.ask(wire::list_jobs{added.id, ""}, c.patience()).jobs.at(0), config);
   warn_about(o.cron.expression);
   wire::job_info info;
   // The leader assigns an owner just after.
@@ -247,8 +268,7 @@ int job_add(const common& c, const job_add_options& o) {
   text += !info.owner.empty() ? "; owner " + info.owner
           : info.runnable     ? "; owner not assigned yet"
                               : fmt::format("; no active node has runner '{}' yet", o.runner);
-  if (!added.changed)
-    text += info.job.config == config ? " (as before)" : " (exists with other settings and was kept: --replace)";
+  if (!added.changed) text += " (as before)";
   print_text(text + "\n");
   return ok;
 }
@@ -262,6 +282,7 @@ int job_list(const common& c, const std::string& id, const stale_options& o) {
     if (id.empty()) {
       print_list("jobs", std::move(r), l.as_of);
     } else {
+      r.front()["definition"] = render::definition_of(l.jobs.front().job.config);
       if (l.as_of) r.front()["as_of"] = to_json(*l.as_of);
       print(r.front());
     }
@@ -283,6 +304,7 @@ int job_list(const common& c, const std::string& id, const stale_options& o) {
            i.job.last ? times.human(*i.job.last) : "-", table::state(outcome)});
   }
   print_text(t.text() + (l.as_of ? words(*l.as_of) + "\n" : ""));
+  if (!id.empty()) print_text("\n" + add_command(id, l.jobs.front().job.config, l.jobs.front().local) + "\n");
   return ok;
 }
 

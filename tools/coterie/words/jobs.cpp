@@ -39,6 +39,7 @@ class job_words : word_group {
         ->type_name("EXPR");
     a->add_option("--every", job_.every, "Run at a fixed interval, e.g. 10m")->type_name("DURATION");
     a->add_option("--at", job_.at, "Run once at this time, e.g. 2026-11-21T02:30:00Z")->type_name("TIME");
+    a->add_flag("--immediately", job_.immediately, "Run once, as soon as the job is added");
     a->add_option("--after", job_.after, "Run after each successful run of another job")
         ->type_name("JOB")
         ->check(not_empty());
@@ -52,6 +53,9 @@ class job_words : word_group {
                   "Pass a parameter to the command or function that executes the job; can be repeated")
         ->type_name("KEY=VALUE")
         ->allow_extra_args(false);
+    a->add_option("--params", job_.typed_params,
+                  "Pass parameters as a JSON object, which can also hold floating-point numbers and lists")
+        ->type_name("JSON");
     a->add_option("--misfire", job_.misfire,
                   "Choose what happens to runs that were missed, e.g. during an outage: 'fire_once' runs only the "
                   "latest, 'skip' runs none, and 'fire_all' runs them all")
@@ -65,7 +69,8 @@ class job_words : word_group {
         ->type_name("POLICY")
         ->check(CLI::IsMember({"skip", "allow", "queue_one", "cancel_running"}))
         ->capture_default_str();
-    a->add_flag("--replace", job_.replace, "Replace an existing job with the same ID");
+    a->add_flag("--replace", job_.replace,
+                "Replace an existing job with the same ID, instead of failing if its definition differs");
     a->add_flag("--rerun-if-lost", job_.rerun_if_lost,
                 "Run the job again on another node if the node that is running it dies, stops or is drained");
     a->add_option("--retries", job_.retries, "Retry a failed run up to this many times")->check(CLI::Range(0, 99));
@@ -96,7 +101,8 @@ class job_words : word_group {
                 "Schedule the job on this node only, without replicating it. The job is deleted when the node stops or "
                 "your application unregisters the function that runs it");
     add_stale(add(g, "list", "List all jobs", [this] { return job_list(c, "", stale_); }));
-    auto* s = add(g, "show", "Show a job's schedule and state", [this] { return job_list(c, name_, stale_); });
+    auto* s = add(g, "show", "Show a job's state, and the command that defines it",
+                  [this] { return job_list(c, name_, stale_); });
     s->add_option("ID", name_, "The ID of the job")->required();
     add_stale(s);
     add(g, "remove", "Remove a job permanently", [this] { return job_remove(c, name_); })
@@ -181,7 +187,7 @@ void add_job_words(grammar& g) {
   g.add_note("job import",
              "Each job runs on only one of the nodes that have its runner, and its runs do not overlap. Importing the "
              "same file again changes nothing. Without --replace, the exit status is 1 if a line's ID belongs to a job "
-             "with another command, other variables or another runner; the other lines are still imported.");
+             "with another definition; the other lines are still imported.");
   g.add_example("job import", "crontab -l | coterie job import - --dry-run");
 }
 

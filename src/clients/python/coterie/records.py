@@ -684,8 +684,11 @@ class Job:
 
     `next` and `last` are the times of its next and last runs. `runnable` is True if a handler for
     the job is registered on a node that is not in passive mode. `waiting` is True if a due run is
-    waiting to start. Only `Jobs.get` fills in `params` and `except_dates`. `instance` executes the
-    newest run in progress.
+    waiting to start. `instance` executes the newest run in progress.
+
+    Only `Jobs.get` fills in `params`, `except_dates` and `definition`. The definition, which needs
+    a node of version 2.0, has all options as keyword arguments: `jobs.put(id, **job.definition)`
+    changes nothing.
     """
 
     id: str
@@ -708,6 +711,7 @@ class Job:
     params: Optional[dict[str, Any]]
     except_dates: Optional[list[str]] = None
     instance: Optional[str] = field(default=None, compare=False)
+    definition: Optional[dict[str, Any]] = field(default=None, compare=False)
 
 
 @dataclass(frozen=True)

@@ -57,6 +57,7 @@ export const jobView = {
       'Last success': timestamp(j.last_success) ?? 'never', 'Required tags': tagText(j.tags), 'Runs after': j.after && link('job', j.after),
       'On failure': j.on_failure}),
     Object.keys(j.params ?? {}).length > 0 && payload('Parameters', {params: JSON.stringify(j.params)}, 'params'),
+    j.definition && payload('Definition', {definition: JSON.stringify({...j.definition, params: undefined})}, 'definition'),
     runs && h('div.columns', null, runDetails(runs), runHistory(runs))],
 };
 

@@ -7,7 +7,7 @@ from typing import Any, AsyncIterator, Awaitable, Callable, Iterable, Literal, M
 
 from .._core.common.shapes import Json, as_text, checked_name, encoded, ms, parse
 from .._core.services.deliveries import Source
-from .._core.services.job_codec import checked_params, schedule_of
+from .._core.services.job_codec import checked_params, put_arguments, schedule_of
 from .._core.services.local_jobs import LocalJobFeed
 from .._core.services.owner import Service
 from .._core.services.session_work import RunnerFeed
@@ -61,13 +61,17 @@ class Jobs(Service):
         catch_up: Duration | None = None, jitter: Duration | None = None,
         retries: int | None = None, retry_backoff: Duration | None = None,
         keep: Duration | None = None, rerun_if_lost: bool = False, on_failure: str | None = None,
-        replace: bool = True, except_dates: Iterable[date | str] = (),
+        replace: bool | None = None, except_dates: Iterable[date | str] = (),
+        immediately: bool = False,
     ) -> Scheduled:
-        """Creates or replaces a job, and returns its version and next run time.
+        """Creates or updates a job, and returns its version and next run time.
 
         `runner` is the name of the handler that executes the job, as registered with `Jobs.runner`.
         The handler receives `params`. Only instances or nodes with the given `tags` run it. With
-        `replace=False`, an existing job is left unchanged.
+        `replace=False`, an existing job is left unchanged. A paused job always stays paused.
+
+        A job with `immediately=True` needs no schedule, and runs once. A later call changes its
+        options, but runs it again only if they differ and `replace` is True.
 
         Specify at most one schedule: `cron` (five fields or Quartz syntax, in `zone` or UTC),
         `every` (an interval) or `at` (a single time). `after` runs the job after each success of
@@ -95,20 +99,23 @@ class Jobs(Service):
             "tags": dict(tags or {}), "on_misfire": on_misfire, "on_overlap": on_overlap,
             "catch_up_ms": ms(catch_up), "jitter_ms": ms(jitter), "retries": retries,
             "retry_pause_ms": ms(retry_backoff), "keep_ms": ms(keep),
-            "rerun_if_lost": rerun_if_lost, "on_failure": on_failure})
-        headers = {} if replace else {"If-None-Match": "*"}
-        request = Request("PUT", "jobs", checked_name(id), body=body, headers=headers)
+            "rerun_if_lost": rerun_if_lost, "on_failure": on_failure,
+            "immediately": immediately or None})
+        headers = {} if replace or replace is None else {"If-None-Match": "*"}
+        query = {"replace": bool(immediately and replace)}
+        request = Request("PUT", "jobs", checked_name(id), query, body=body, headers=headers)
         scheduled = await self._client.startup.declare(request)
         return Scheduled(id, 0, False, None) if scheduled is None else parse(Scheduled, scheduled)
 
     async def get(self, id: str, *, stale: bool = False) -> Job | None:
-        """Returns the job with its parameters, or None. See `Values.get` for `stale`."""
+        """Returns the job with its definition, or None. See `Values.get` for `stale`."""
         request = Request("GET", "jobs", checked_name(id), {"stale": stale})
         try:
             job = await self._client.json(request)
         except NotFound:
             return None
-        return parse(Job, {**job, "except_dates": job.get("except", [])})
+        definition = put_arguments(job["definition"]) if "definition" in job else None
+        return parse(Job, {**job, "except_dates": job.get("except", []), "definition": definition})
 
     def all(self, *, runner: str | None = None, stale: bool = False) -> AsyncIterator[Job]:
         """Iterates over all jobs, or only those with the given `runner` name."""

@@ -99,6 +99,11 @@ function keepParamsExact(json: string): string {
     /^-?\d{16,}$/.test(token) && String(Number(token)) !== token ? `"${token}"` : token));
 }
 
+/** Returns the member `"params":{...}` of the JSON as it is written there. */
+export function paramsIn(json: string): string | undefined {
+  return json.match(PARAMS)?.[0];
+}
+
 /** Returns `undefined` unless the bytes are a JSON object. */
 export function fromJson(bytes: Buffer): object | undefined {
   try {

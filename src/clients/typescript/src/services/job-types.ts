@@ -8,8 +8,8 @@ export type JobParams = Record<string, string | number | boolean | (string | num
 
 /**
  * Defines when a job runs and which runner (a named handler) executes it. Set the schedule with one
- * of `cron`, `everyMs` and `at`. A job that is triggered by another job (`after`) needs no
- * schedule.
+ * of `cron`, `everyMs`, `at` and `immediately`. A job that is triggered by another job (`after`)
+ * needs no schedule.
  */
 export interface JobOrder {
   /** The name of the handler that executes the job, as registered with `Jobs.runner`. */
@@ -38,6 +38,11 @@ export interface JobOrder {
   everyMs?: number;
   /** Runs the job once, at this time. */
   at?: Date | string;
+  /**
+   * Runs the job once, as soon as it is created. A later `Jobs.put` changes its options, but runs
+   * it again only if they differ and the call has `replace: true`.
+   */
+  immediately?: boolean;
   /** No runs are scheduled before this time. */
   begin?: Date | string;
   /** No runs are scheduled at or after this time. */
@@ -117,6 +122,11 @@ export interface Job {
   params?: JobParams;
   /** The dates that the job skips. Only `Jobs.get` returns them. */
   except?: string[];
+  /**
+   * All options of the job. Passing them to `Jobs.put` changes nothing. Only `Jobs.get` returns
+   * them, and only from a node of version 2.0 or later.
+   */
+  definition?: JobOrder;
 }
 
 /** One run in a job's history. */

@@ -6,12 +6,12 @@ import { checkName } from "../common/names.js";
 import { CALL, READ, rejectUnknown, WORKER } from "../common/options.js";
 import type { CallOptions, Content, ReadOptions } from "../common/types.js";
 import { warnOnce } from "../common/warnings.js";
-import { contentOf, toJson, type Request } from "../common/wire.js";
+import { contentOf, paramsIn, toJson, type Request } from "../common/wire.js";
 import type { Answer } from "../transport/reply.js";
 import type { Transport } from "../transport/transport.js";
 import type { Sessions } from "../session/sessions.js";
 import type { Instance } from "./instance.js";
-import type { DueRun, Job, JobAdded, JobOrder, Run } from "./job-types.js";
+import type { DueRun, Job, JobAdded, JobOrder, JobParams, Run } from "./job-types.js";
 import { LocalJob } from "./local-job.js";
 import { runnerConnector } from "./local-runs.js";
 import { timetableOf, type Schedule } from "./timetable.js";
@@ -31,6 +31,19 @@ function checkParams(params: unknown): void {
         `the job parameter '${name}' must be a string, a number, a boolean, or an array of these`);
     }
   }
+}
+
+/**
+ * The JSON of the parameters in each definition that was read, as stored and as JavaScript writes
+ * them. The two differ for a whole floating-point number or a large integer from another language.
+ */
+const READ_PARAMS = new WeakMap<JobParams, { stored: string; parsed: string }>();
+
+/** Parameters that were read and not modified since keep their stored types. */
+function bodyOf(order: JobOrder): string {
+  const body = toJson(ORDER.encode(order));
+  const read = order.params && READ_PARAMS.get(order.params);
+  return read ? body.replace(read.parsed, () => read.stored) : body;
 }
 
 /** Logs the node's warning about a cron expression, once for each job and expression. */
@@ -56,8 +69,9 @@ export class Jobs {
   }
 
   /**
-   * Creates or replaces a job, and returns the version number of its definition and its next run
-   * time. With `replace: false`, an existing job is left unchanged. Throws a `CoterieError` with
+   * Creates or updates a job, and returns the version number of its definition and its next run
+   * time. A paused job stays paused. With `replace: false`, an existing job is left unchanged, and
+   * with `replace: true`, a changed job with `immediately` runs again. Throws a `CoterieError` with
    * the code `bad_cron` for an invalid cron expression. If `lazyConnect` defers the call, the
    * result has version 0, and errors go to `onError`.
    */
@@ -70,7 +84,8 @@ export class Jobs {
     rejectUnknown("jobs.put", options, [...CALL, "replace"]);
     checkParams(order.params);
     const headers: Request["headers"] = options.replace === false ? { "If-None-Match": "*" } : {};
-    const request = { path: "jobs", name: id, headers, body: toJson(ORDER.encode(order)) };
+    const query = order.immediately && options.replace ? { replace: true } : {};
+    const request = { path: "jobs", name: id, query, headers, body: bodyOf(order) };
     const onAnswer = ({ json }: Answer): void => {
       warnAboutCron(`job '${id}'`, order.cron, (json as JobAdded).warning);
     };
@@ -79,12 +94,22 @@ export class Jobs {
     return answer ? answer.json as JobAdded : { id, version: 0, changed: false, next: null };
   }
 
-  /** Returns the job with its parameters, or `undefined` if it does not exist. */
+  /** Returns the job with its definition, or `undefined` if it does not exist. */
   async get(id: string, options: ReadOptions = {}): Promise<Job | undefined> {
     checkName("a job's id", id);
     rejectUnknown("jobs.get", options, READ);
-    const request = { path: "jobs", name: id, returns: ["runner"] };
-    return unless("not_found", this.#transport.read<Job>(request, options));
+    const query = { stale: options.stale, maxAgeMs: options.maxAgeMs };
+    const request: Request = { method: "GET", path: "jobs", name: id, query, returns: ["runner"] };
+    const answer = await unless("not_found", this.#transport.send(request, options));
+    const job = answer?.json as Job | undefined;
+    if (!answer || !job?.definition) return job;
+    const definition = ORDER.decode(job.definition) as JobOrder;
+    const { params } = definition;
+    const stored = paramsIn(answer.body.toString());
+    if (params && stored) {
+      READ_PARAMS.set(params, { stored, parsed: `"params":${JSON.stringify(params)}` });
+    }
+    return { ...job, definition };
   }
 
   /** Iterates over all jobs, or only those with the given `runner` name. */

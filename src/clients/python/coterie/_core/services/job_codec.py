@@ -1,4 +1,4 @@
-"""Converts the schedule and the parameters of a job into the API's JSON."""
+"""Converts a job's definition to and from the API's JSON."""
 
 from __future__ import annotations
 
@@ -8,7 +8,9 @@ from typing import Any, Iterable, Mapping
 
 from ...errors import BadArgument
 from ...records import Duration
-from ..common.shapes import Json, ms, rfc3339
+from ..common.shapes import Json, ms, rfc3339, time_of
+
+_ARGUMENT_NAMES = {"except": "except_dates", "retry_pause_ms": "retry_backoff_ms"}
 
 
 def schedule_of(*, every: Duration | None, at: datetime | None, begin: datetime | None,
@@ -17,6 +19,18 @@ def schedule_of(*, every: Duration | None, at: datetime | None, begin: datetime 
     return {**strings, "every_ms": ms(every), "at": rfc3339(at), "begin": rfc3339(begin),
             "end": rfc3339(end), "except": [str(day) for day in except_dates] or None,
             "zone": _zone_name(zone)}
+
+
+def put_arguments(definition: Json) -> Json:
+    """Returns the keyword arguments with which `Jobs.put` sends this definition."""
+    arguments: Json = {}
+    for key, value in definition.items():
+        name = _ARGUMENT_NAMES.get(key, key)
+        if name.endswith("_ms"):
+            arguments[name[:-len("_ms")]] = value / 1000
+        else:
+            arguments[name] = time_of(value) if name in ("at", "begin", "end") else value
+    return arguments
 
 
 def _zone_name(zone: str | tzinfo | None) -> str | None:

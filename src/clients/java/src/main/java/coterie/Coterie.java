@@ -493,8 +493,8 @@ public final class Coterie implements AutoCloseable {
      * until then. Errors go to {@link #onError} and {@link Subscription#failure()}. Discovering the
      * nodes of this machine still needs a running node, so configure the addresses.
      *
-     * <p>If the client gets no first session within 10 seconds, {@code scheduleJob},
-     * {@code putJob}, {@code configure}, {@code setControls} and {@link Instance#register} return,
+     * <p>If the client gets no first session within 10 seconds, the calls that schedule a job by
+     * its id, {@code configure}, {@code setControls} and {@link Instance#register} return,
      * and take effect once there is a quorum. The instance then also runs its local jobs and
      * accepts requests, if its node last knew it as active. Other calls still need a quorum.
      * Closing the client discards the calls that are still deferred, and logs each of them.

@@ -1,5 +1,7 @@
 package coterie;
 
+import coterie.internal.Json;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Arrays;
@@ -12,8 +14,8 @@ import java.util.stream.IntStream;
 
 /**
  * Defines when a job runs and which runner (a named handler) executes it. Set the schedule with one
- * of {@link #cron}, {@link #every} and {@link #at}. A job that is triggered by another job
- * ({@link #after}) needs no schedule. This builder is not thread-safe.
+ * of {@link #cron}, {@link #every}, {@link #at} and {@link #immediately}. A job that is triggered
+ * by another job ({@link #after}) needs no schedule. This builder is not thread-safe.
  */
 public final class JobConfig {
   private final Map<String, Object> members = new HashMap<>();
@@ -93,6 +95,14 @@ public final class JobConfig {
   /** Runs the job once, at this time. */
   public JobConfig at(Instant time) {
     return with("at", time);
+  }
+
+  /**
+   * Runs the job once, as soon as it is created. A later {@link Scheduler#scheduleJob} changes its
+   * options without running it again.
+   */
+  public JobConfig immediately() {
+    return with("immediately", true);
   }
 
   /** Sets the start of the job's schedule. No runs are scheduled before this time. */
@@ -228,6 +238,18 @@ public final class JobConfig {
   /** Restricts the job to nodes or instances that have these tags. */
   public JobConfig tags(Map<String, String> tags) {
     return with("tags", Map.copyOf(tags));
+  }
+
+  /** Returns the options that are set, with the names and units that the HTTP API uses. */
+  public Map<String, Object> toMap() {
+    return Json.parse(Json.write(members).getBytes(StandardCharsets.UTF_8)).asMap();
+  }
+
+  static JobConfig of(Json definition) {
+    var config = new JobConfig();
+    config.members.putAll(definition.asMap());
+    config.parameters.putAll(JobParameters.decode(definition.object("params")));
+    return config;
   }
 
   Map<String, Object> members() {

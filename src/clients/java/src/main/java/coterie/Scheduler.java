@@ -61,7 +61,16 @@ public final class Scheduler {
       var job = new Job(j.text("id"), j.text("runner"), j.text("schedule"), j.time("next"),
           j.time("last"), j.optionalText("last_outcome"), j.flag("paused"), j.flag("runnable"),
           j.number("version"), JobParameters.decode(j.object("params")));
-      return Extensions.attach(job, j, "owner", "instance");
+      return Extensions.attach(job, j, "owner", "instance", "definition");
+    }
+
+    /**
+     * Returns a copy of the job's whole definition. Scheduling it changes nothing. It is present
+     * only in the result of {@link Scheduler#getJobDetails}, from a node of version 2.0 or later.
+     */
+    public Optional<JobConfig> definition() {
+      return Optional.of(Extensions.of(this)).filter(fields -> fields.has("definition"))
+          .map(fields -> JobConfig.of(fields.object("definition")));
     }
 
     /** Returns the node of the job's newest active run. No node owns a job between its runs. */
@@ -152,13 +161,21 @@ public final class Scheduler {
   }
 
   /**
-   * Creates a job and returns true, or returns false and changes nothing if the id already exists.
-   * Every instance of an application can therefore call this at startup. It also returns false if
-   * {@link Coterie.Builder#startInBackground} defers the call.
+   * Creates a job, or gives the existing one this definition. Every instance of an application can
+   * call this at startup. An update neither skips nor repeats a scheduled run, a paused job stays
+   * paused, and the job keeps its next time unless its schedule has changed. Returns false if an
+   * identical job already existed, or if {@link Coterie.Builder#startInBackground} defers the call.
    */
   public boolean scheduleJob(String id, JobConfig config) {
-    var request = putting(id, config).header("If-None-Match", "*");
-    return !client.startup().defers(definitionOf(id), request) && define(id, request);
+    return declare(id, putting(id, config));
+  }
+
+  /**
+   * Creates a job and returns true, or returns false and changes nothing if the id already exists.
+   * It also returns false if {@link Coterie.Builder#startInBackground} defers the call.
+   */
+  public boolean scheduleJobIfAbsent(String id, JobConfig config) {
+    return declare(id, putting(id, config).header("If-None-Match", "*"));
   }
 
   /** Creates a job with a random id and returns that id. */
@@ -169,14 +186,13 @@ public final class Scheduler {
   }
 
   /**
-   * Creates or replaces a job. Replacing a job does not cause a scheduled run to be skipped or
-   * executed twice, and the job keeps its next time unless its schedule has changed. Returns false
-   * if an identical job already existed, or if {@link Coterie.Builder#startInBackground} defers the
-   * call.
+   * Works like {@link #scheduleJob}, except that a job with {@link JobConfig#immediately} runs
+   * again if its definition has changed.
    */
   public boolean putJob(String id, JobConfig config) {
     var request = putting(id, config);
-    return !client.startup().defers(definitionOf(id), request) && define(id, request);
+    var isImmediate = config.members().containsKey("immediately");
+    return declare(id, isImmediate ? request.option("replace", true) : request);
   }
 
   /**
@@ -188,7 +204,7 @@ public final class Scheduler {
     calls.callUnless("not_found", new Request("DELETE", "jobs", id).exactlyOnce());
   }
 
-  /** Returns the job with its parameters, or empty if it does not exist. */
+  /** Returns the job with its parameters and its definition, or empty if it does not exist. */
   public Optional<Job> getJobDetails(String id) {
     return Optional.ofNullable(calls.callUnless("not_found", Request.get("jobs", id)))
         .map(answer -> Job.of(answer.json()));
@@ -275,6 +291,10 @@ public final class Scheduler {
   private Optional<byte[]> readOutput(Request request) {
     return Optional.ofNullable(calls.callUnless("not_found", request))
         .map(answer -> answer.json().bytes("output"));
+  }
+
+  private boolean declare(String id, Request request) {
+    return !client.startup().defers(definitionOf(id), request) && define(id, request);
   }
 
   /** Sends a job's definition, and returns whether it has changed the job. */

@@ -1,0 +1,53 @@
+// Updating a job that runs once, immediately.
+#include <cstdint>
+
+#include "catch.hpp"
+#include "unit/engine/job_world.hpp"
+
+using namespace coterie;
+using namespace coterie::test;
+
+namespace {
+
+wire::add_job immediate_update(std::uint32_t retries) {
+  wire::add_job r;
+  r.job.id = "j";
+  r.job.config.runner = "backup";
+  r.job.config.when = calendar::once_schedule{};
+  r.job.config.retries = retries;
+  r.job.replace = r.job.no_rerun = true;
+  return r;
+}
+
+}  // namespace
+
+TEST_CASE("an immediate job runs once, however often it is updated") {
+  job_world w;
+  for (const auto id : w.calls(0, {immediate_update(1), immediate_update(2)})) {
+    REQUIRE(w.run_until([&] { return w.answers(id).over; }));
+    CHECK(expect<wire::job_added>(w.take_answer(id)).changed);
+  }
+  w.run(2s);
+  CHECK(expect<wire::job_added>(w.ask(0, immediate_update(3))).changed);
+  const auto runner = w.runner();
+  const auto run = w.first_run(runner);
+  CHECK(expect<wire::job_added>(w.ask(0, immediate_update(4))).changed);
+  expect<wire::done>(w.finish(run));
+  CHECK(expect<wire::job_added>(w.ask(0, immediate_update(5))).changed);
+  w.run(2s);
+  CHECK(w.runs(runner).size() == 1);
+  CHECK(w.job().config.retries == 5);
+}
+
+TEST_CASE("below the feature level for it, an update keeps an immediate job and replaces any other") {
+  engine::options previous;
+  previous.level = base_level;
+  job_world w(1, previous);
+  const auto runner = w.runner();
+  CHECK(expect<wire::job_added>(w.ask(0, immediate_update(1))).changed);
+  expect<wire::done>(w.finish(w.first_run(runner)));
+  CHECK_FALSE(expect<wire::job_added>(w.ask(0, immediate_update(2))).changed);
+  auto hourly = immediate_update(2);
+  hourly.job.config.when = calendar::interval_schedule{1h};
+  CHECK(expect<wire::job_added>(w.ask(0, hourly)).changed);
+}
