@@ -269,8 +269,8 @@ int coterie_node_watch_members(coterie_node*, coterie_member_listener, void* use
 
 /* Reads a key. The result has one item, or none if the key does not exist. */
 coterie_call* coterie_kv_get(coterie_node*, const char* key);
-/* Lists the keys that start with `prefix`, one item each. The result number is the revision at which to start a
- * watch. */
+/* Lists the keys that start with `prefix` as they were at one revision, one item each. The result number is that
+ * revision, at which you can start a watch. */
 coterie_call* coterie_kv_list(coterie_node*, const char* prefix);
 /* Sets a key's value and TTL. The result number is the new revision. */
 coterie_call* coterie_kv_put(coterie_node*, const char* key, const void* value, size_t size, int64_t ttl);

@@ -31,12 +31,10 @@ struct kv_entry {
   std::string node;  ///< For an ephemeral key, the node whose session owns it. Otherwise empty.
 };
 
-/// The result of kv_store::list(). Up to 200 keys and 8 MiB are read as one consistent snapshot. A larger result is
-/// read in batches, so some entries may include changes made after `revision`. A watch that starts at `revision` still
-/// reports those changes.
+/// The result of kv_store::list().
 struct kv_list {
   std::vector<kv_entry> entries;  ///< The entries, sorted by key.
-  /// The store revision at which the listing began. Pass it to kv_store::watch_all() to receive every later change.
+  /// The store revision that all entries reflect. Pass it to kv_store::watch_all() to receive every later change.
   std::uint64_t revision = 0;
 };
 
@@ -225,8 +223,8 @@ class [[gnu::visibility("default")]] kv_store {
   /// any node before the call.
   std::optional<kv_entry> get(std::string_view key) const;
   std::optional<kv_entry> get(std::string_view key, std::error_code&) const;
-  /// Returns all entries whose keys start with `prefix`. The whole result is held in memory; use pages() for large
-  /// results.
+  /// Returns all entries whose keys start with `prefix`, as they were at one revision. The whole result is held in
+  /// memory; use pages() for large results.
   kv_list list(std::string_view prefix = {}) const;
   kv_list list(std::string_view prefix, std::error_code&) const;
   /// Returns a reader that lists the keys with `prefix` in pages of up to `size` entries (1 to 1,000) or about 8 MiB.

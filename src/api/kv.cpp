@@ -4,6 +4,7 @@
 #include <mutex>
 #include <string>
 #include <utility>
+#include <variant>
 
 #include <fmt/format.h>
 
@@ -46,11 +47,15 @@ std::vector<kv_entry> kv_entries_of(std::vector<wire::kv_info>&& values) {
 }
 
 errand<kv_list> values_of(std::string_view prefix) {
-  wire::get_kv g{std::string(prefix)};
-  g.prefix = true;
-  return detail::listing<kv_list>(std::move(g), [](result<wire::kv_list> all) {
-    return all.map([](wire::kv_list& l) { return kv_list{kv_entries_of(std::move(l.values)), l.revision}; });
-  });
+  const wire::get_kv first{std::string(prefix), true};
+  return {first, [list = wire::whole_kv_list(first)](result<wire::response> r) mutable -> detail::next_step<kv_list> {
+            auto page = detail::answer_as<wire::kv_list>(std::move(r));
+            if (page ? list.add(std::move(*page)) : list.restart_after(page.error().code))
+              return std::visit([](const auto& next) { return wire::request(next); }, list.next());
+            if (!page) return tl::unexpected(std::move(page.error()));
+            auto all = list.take();
+            return result<kv_list>(kv_list{kv_entries_of(std::move(all.values)), all.revision});
+          }};
 }
 
 template <class T, class Make>

@@ -44,7 +44,7 @@ class store {
     std::chrono::milliseconds max_range_reading{100};
     std::size_t max_erased_ranges = 1'000;  ///< The store remembers this many ranges whose space it may free.
     int max_open_files = 256;
-    std::size_t max_views = 128;  ///< open_view fails with errc::limit above it
+    std::size_t max_views = 10'240;  ///< open_view fails with errc::limit above it
   };
 
   /// What to read. The fields are those of engine::read.

@@ -1,6 +1,7 @@
 // The register on clusters of 1, 3 and 5 nodes (docs/services/key-value.md).
 #include <set>
 #include <string>
+#include <variant>
 #include <vector>
 
 #include "catch.hpp"
@@ -418,4 +419,109 @@ TEST_CASE("lists in pages are bounded, and end when nobody reads on") {
   CHECK(is<wire::kv_list>(w.ask(0, wire::page_kv{"", views[1], {"a", 1}})));
   w.run(2s);
   CHECK(refusal(w.ask(0, wire::page_kv{"", views[2], {"a", 1}})) == errc::retention_gap);
+}
+
+namespace {
+
+/// Has a list of three pages, whose first and last keys each transaction changes together.
+struct long_list_nodes : step_nodes {
+  static constexpr std::size_t keys = 2'100;
+
+  explicit long_list_nodes(std::size_t n) : step_nodes(n, little_memory()) {
+    for (std::size_t first = 1'000; first < 1'000 + keys; first += 700) {
+      std::vector<machine::kv_op> ops;
+      for (auto i = first; i < first + 700; ++i) ops.push_back({kv_action::put, fmt::format("p{}", i), "0"});
+      step(0, std::move(ops));
+    }
+    change_both_ends();
+  }
+  std::uint64_t change_both_ends() {
+    const auto value = long_value(++changes);
+    return step(0, {{kv_action::put, "p1000", value}, {kv_action::put, "p3099", value}}).revision;
+  }
+  static wire::request request_of(const wire::whole_kv_list& list) {
+    return std::visit([](const auto& next) { return wire::request(next); }, list.next());
+  }
+  bool read_page(std::size_t at, wire::whole_kv_list& list) {
+    return list.add(expect<wire::kv_list>(ask(at, request_of(list))));
+  }
+  static void check_whole(const wire::kv_list& l, std::uint64_t revision) {
+    REQUIRE(l.values.size() == keys);
+    CHECK(l.revision == revision);
+    CHECK(l.values.front().revision == revision);
+    CHECK(l.values.back().revision == revision);
+    CHECK(l.values.front().value == l.values.back().value);
+  }
+
+  std::size_t changes = 0;
+};
+
+}  // namespace
+
+TEST_CASE("a whole list has one revision, and closes its view with its last page") {
+  long_list_nodes w(1);
+  const bool keys_only = GENERATE(false, true), is_busy = GENERATE(false, true);
+  const auto revision = w.change_both_ends();
+  wire::whole_kv_list list({"p", true, keys_only});
+  while (w.read_page(0, list))
+    if (is_busy) w.change_both_ends();
+  const auto all = list.take();
+  w.check_whole(all, revision);
+  CHECK(all.values.back().value == (keys_only ? "" : w.long_value(2)));
+  CHECK(w.disk(0).open_views() == 0);
+
+  const auto one_page = w.get(0, "p1", true);
+  CHECK(one_page.values.size() == 1'000);
+  CHECK(one_page.view == 0);
+}
+
+TEST_CASE("a whole list that has begun needs no quorum, and a stale one never does") {
+  long_list_nodes w(3);
+  const auto revision = w.change_both_ends();
+  wire::whole_kv_list begun({"p", true}), stale({"p", true, false, wire::staleness{}});
+  REQUIRE(w.read_page(0, begun));
+  const auto later = w.change_both_ends();
+  w.kill(1);
+  w.kill(2);
+  w.run(5s);
+  for (auto* list : {&begun, &stale})
+    while (w.read_page(0, *list)) continue;
+  w.check_whole(begun.take(), revision);
+  const auto old = stale.take();
+  w.check_whole(old, later);
+  CHECK(old.as_of);
+}
+
+TEST_CASE("whole lists and snapshots do not take each other's views, and a cancellation closes a list's view") {
+  long_list_nodes w(1);
+  const wire::get_kv all{"p", true, true};
+  std::vector<engine::call_id> lists;
+  while (lists.size() < 33) lists.push_back(w.call(0, all));
+  REQUIRE(w.run_until([&] { return w.answers(lists.back()).over; }));
+  for (std::size_t i = 0; i < wire::max_paged_lists; ++i)
+    REQUIRE(is<wire::kv_list>(w.ask(0, wire::page_kv{"p", 0, {{}, 1}})));
+  wire::whole_kv_list last(all);
+  REQUIRE(w.read_page(0, last));
+  lists.push_back(w.call(0, w.request_of(last)));
+  w.run(1ms);
+  CHECK(w.disk(0).open_views() == wire::max_paged_lists + lists.size());
+  for (const auto id : lists) w.cancel(0, id);
+  w.run(1ms);
+  CHECK(w.disk(0).open_views() == wire::max_paged_lists);
+}
+
+TEST_CASE("a whole list that loses its view starts again, but not for ever") {
+  long_list_nodes w(1);
+  wire::whole_kv_list list({"p", true});
+  REQUIRE(w.read_page(0, list));
+  w.run(wire::view_lifetime + 2s);
+  const auto revision = w.change_both_ends();
+  REQUIRE(refusal(w.ask(0, w.request_of(list))) == errc::retention_gap);
+  CHECK_FALSE(list.restart_after(errc::no_quorum));
+  REQUIRE(list.restart_after(errc::retention_gap));
+  while (w.read_page(0, list)) continue;
+  w.check_whole(list.take(), revision);
+  CHECK(list.restart_after(errc::retention_gap));
+  CHECK(list.restart_after(errc::retention_gap));
+  CHECK_FALSE(list.restart_after(errc::retention_gap));
 }

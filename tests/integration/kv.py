@@ -38,6 +38,13 @@ def lists(c):
     check("people get a table without values", "shop/text" in shown and "lines" not in shown, shown)
     stale = c.json("b", "kv", "list", "--stale")
     check("a stale one says as of when", stale["as_of"]["index"] > 0, stale)
+    for keys in (range(600), range(600, 1200)):
+        c.must("a", "kv", "txn", *(word for n in keys for word in ("--put", f"long/{n:04}", "x")))
+    for options in ([], ["--values"], ["--stale"]):
+        rest = c.json("a", "kv", "list", "long/", "--after", "long/0099", *options)
+        check(f"a list with {options} has all of its pages",
+              [e["key"] for e in rest["entries"]] == [f"long/{n:04}" for n in range(100, 1200)] and not rest["more"], len(rest["entries"]))
+    c.must("a", "kv", "remove", "--prefix", "long/")
 
 
 def watches(c):

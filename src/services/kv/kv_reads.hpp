@@ -1,5 +1,5 @@
-// Reads of the kv store: of the state as it is applied, and in pages, each list of which has a frozen view of the disk
-// (docs/services/key-value.md). They wait in line while the disk has enough to read.
+// Reads of the kv store (docs/services/key-value.md). A listing with several pages has a frozen view of the disk. Reads
+// wait in line while the disk has enough to read.
 #pragma once
 
 #include <cstdint>
@@ -24,7 +24,7 @@ class kv_reads final : public disk_reader {
   void on_read(const read_done&) override;
   void on_changed(const machine::kv_changed& x) { texts_.on_changed(x); }
   void on_installed() { go_on(); }
-  bool cancel(call_id id) { return waiting_.erase(id) != 0; }
+  bool cancel(call_id);
   /// Closes views that nobody reads on.
   void chore();
 
@@ -35,8 +35,10 @@ class kv_reads final : public disk_reader {
   };
   struct frozen {
     std::uint64_t revision = 0;
-    wall_time lived;
+    wall_time lived, now;  // as kv_answer takes them
     instant until;
+    bool keys_only = false;
+    call_id list_call{};  // the latest call of a whole list, or zero for a listing that its caller paginates
   };
   struct page_read {
     call_id call;
@@ -48,6 +50,10 @@ class kv_reads final : public disk_reader {
   void go_on();
   void serve(call_id, const wire::get_kv&, const std::optional<wire::as_of>&);
   void serve(call_id, wire::page_kv);
+  wall_time now() const;
+  std::uint64_t open_view(bool keys_only);
+  kv_answer page_of(const wire::page_kv&, const frozen&) const;
+  void reply_page(call_id, kv_answer&&);
   void on_keys(page_read, const read_done&);
   void refuse_closed(call_id);
 
@@ -57,6 +63,7 @@ class kv_reads final : public disk_reader {
   kv_texts texts_;
   std::map<call_id, request> waiting_;
   std::map<std::uint64_t, frozen> views_;
+  std::map<call_id, std::uint64_t> whole_lists_;  // their views, by frozen::list_call
   std::map<read_id, page_read> key_reads_;
 };
 

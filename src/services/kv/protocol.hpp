@@ -1,18 +1,23 @@
 // Requests and responses for the key-value store. They are plain data, declared as wire/operation.hpp describes.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
+#include <iterator>
 #include <optional>
 #include <string>
+#include <utility>
+#include <variant>
 #include <vector>
 
+#include "base/result.hpp"
 #include "services/kv/types.hpp"
 #include "wire/reading.hpp"
 #include "wire/request.hpp"
 
 namespace coterie::wire {
 
-/// A node keeps at most this many watch_kv calls, and views of page_kv, open at once.
+/// A node keeps at most this many watch_kv calls, and views that page_kv has opened, at once.
 inline constexpr std::size_t max_kv_watches = 1'000, max_paged_lists = 32;
 /// A view of page_kv is closed after this long without a request.
 inline constexpr milliseconds view_lifetime{60'000};
@@ -35,7 +40,7 @@ struct kv_list {
   std::uint64_t revision = 0;  ///< the whole kv store's revision, no later than what is listed
   std::optional<wire::as_of> as_of{};
   bool more = false;
-  std::uint64_t view = 0;  ///< of page_kv
+  std::uint64_t view = 0;  ///< for the next page_kv
 
   std::size_t payload_size() const {
     std::size_t n = 0;
@@ -53,10 +58,6 @@ struct kv_out {
 
   std::size_t payload_size() const { return value ? value->size() : 0; }
 };
-
-/// These let wire/parts.hpp read the list page by page.
-inline auto& items(kv_list& l) { return l.values; }
-inline const std::string& name_of(const kv_info& v) { return v.key; }
 
 using kv_responses = type_list<kv_set, kv_list, kv_out>;
 template <listed_in<kv_responses> T>
@@ -76,7 +77,8 @@ struct set_kv {
   std::size_t payload_size() const { return change.key.size() + (change.value ? change.value->size() : 0); }
 };
 
-/// Reads a key or a prefix. The read is linearizable unless `stale` is set.
+/// Reads a key or a prefix. The read is linearizable unless `stale` is set. A prefix without `part.max` is a whole
+/// list: if it exceeds one page, the response names a view for the rest (see whole_kv_list).
 struct get_kv {
   std::string key;
   bool prefix = false;  ///< all whose keys begin like that
@@ -129,5 +131,50 @@ struct watch_kv {
 using kv_requests = type_list<set_kv, get_kv, page_kv, close_pages, watch_kv>;
 template <listed_in<kv_requests> T>
 struct request_list<T> : kv_requests {};
+
+/// Collects the pages of a whole list, which all have one revision. It does not know how requests are sent.
+class whole_kv_list {
+ public:
+  using step = std::variant<get_kv, page_kv>;
+
+  explicit whole_kv_list(get_kv first) : first_(std::move(first)), next_(first_) {}
+  const step& next() const { return next_; }
+
+  /// Takes the response to next(), and returns true if there is more. The age of the first page is that of the list.
+  bool add(kv_list page) {
+    const bool more = std::exchange(page.more, false);
+    if (more && page.view != 0) {
+      next_ = page_kv{first_.key, page.view, {page.values.back().key}};
+    } else if (more) {  // A node of 1.3.0 opens no view.
+      auto rest = first_;
+      rest.part.after = page.values.back().key;
+      next_ = std::move(rest);
+    }
+    if (whole_)
+      std::ranges::move(page.values, std::back_inserter(whole_->values));
+    else
+      whole_ = std::move(page);
+    return more;
+  }
+
+  /// Takes the error of next(). Returns true if the list has lost its view, and starts again.
+  bool restart_after(errc code) {
+    if (code != errc::retention_gap || restarts_ == max_restarts) return false;
+    ++restarts_;
+    next_ = first_;
+    whole_.reset();
+    return true;
+  }
+
+  kv_list take() { return std::move(whole_).value(); }
+
+ private:
+  static constexpr int max_restarts = 3;
+
+  get_kv first_;
+  step next_;
+  std::optional<kv_list> whole_;
+  int restarts_ = 0;
+};
 
 }  // namespace coterie::wire

@@ -1,5 +1,9 @@
 // The register as hosts use it (docs/services/key-value.md).
+#include <future>
+#include <memory>
 #include <mutex>
+#include <string>
+#include <utility>
 #include <vector>
 
 #include "catch.hpp"
@@ -207,4 +211,27 @@ TEST_CASE("a host lets values end, counts, takes steps and reads pages") {
   for (auto page = pages.next(); !page.empty(); page = pages.next()) count += page.size();
   CHECK(count == 11'000);
   CHECK(pages.revision() == kv.list().revision - 11);
+}
+
+TEST_CASE("concurrent lists beyond the limit of open snapshots each show one revision") {
+  one_node w;
+  auto& kv = w.n.kv();
+  for (int part = 0; part < 2; ++part) {
+    kv_transaction many;
+    for (int i = 0; i < 600; ++i) many.put("p/" + std::to_string(1'000 + part * 600 + i), "0");
+    REQUIRE(kv.commit(many));
+  }
+  std::vector<std::future<call_result<kv_list>>> lists;
+  // The store has to allow that many views, too.
+  for (int i = 0; i < 150; ++i) {
+    auto done = std::make_shared<std::promise<call_result<kv_list>>>();
+    lists.push_back(done->get_future());
+    kv.async_list("p/").start([done](call_result<kv_list> r) { done->set_value(std::move(r)); });
+    kv.async_commit(kv_transaction().add("p/1000", 1).add("p/2199", 1)).start([](const auto&) {});
+  }
+  for (auto& list : lists) {
+    const auto entries = list.get().value().entries;
+    REQUIRE(entries.size() == 1'200);
+    CHECK(entries.front().value == entries.back().value);
+  }
 }

@@ -2,9 +2,11 @@
 // Whether or not the request is accepted, everything that the nodes write must be readable, and other writes go on.
 #include <cstdlib>
 #include <string>
+#include <variant>
 #include <vector>
 
 #include "catch.hpp"
+#include "services/kv/protocol.hpp"
 #include "unit/engine/valid_requests.hpp"
 #include "unit/wire/stretch.hpp"
 #include "wire/parts.hpp"
@@ -169,9 +171,19 @@ class stretch_world : active_nodes {
       if (!parts.add(expect<wire::response_to<Request>>(std::move(page)))) return total;
     }
   }
+  std::size_t read_keys() {
+    std::size_t total = 0;
+    for (wire::whole_kv_list list({"", true});;) {
+      const auto id = std::visit([&](const auto& next) { return call(0, next); }, list.next());
+      REQUIRE(run_until([&] { return answers(id).over; }));
+      auto page = take_answer(id);
+      total += require_readable(page);
+      if (!list.add(expect<wire::kv_list>(std::move(page)))) return total;
+    }
+  }
   /// Returns the encoded size of all lists.
   std::size_t read_lists() {
-    auto total = read_pages(wire::list_jobs{}) + read_pages(wire::list_locks{}) + read_pages(wire::get_kv{"", true});
+    auto total = read_pages(wire::list_jobs{}) + read_pages(wire::list_locks{}) + read_keys();
     for (const auto& r : std::vector<wire::request>{wire::list_queues{}, wire::list_clients{}, wire::list_tokens{},
                                                     wire::list_caches{}, wire::get_members{}, wire::get_status{}})
       total += require_readable(ask(0, r).value());

@@ -1,6 +1,8 @@
 // The kv store from the shell.
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
+#include <variant>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -74,6 +76,20 @@ void add_queue_and_journal_parts(const kv_step_options& parts, machine::step_kv&
   step.delivery = inherited_delivery(parts.completes ? "--complete" : "--if-current");
   step.delivery->completes = parts.completes;
   step.delivery->result = parts.result == "-" ? read_standard_input("result", machine::max_result_bytes) : parts.result;
+}
+
+wire::kv_list read_whole_list(client& node, wire::get_kv first, ms timeout) {
+  const auto until = in(timeout);
+  const auto ask = [&](const auto& next) {
+    return node.ask(next, std::max(std::chrono::ceil<ms>(until - std::chrono::steady_clock::now()), ms(0)));
+  };
+  for (wire::whole_kv_list list(std::move(first));;) {
+    try {
+      if (!list.add(std::visit(ask, list.next()))) return list.take();
+    } catch (const command_error& e) {
+      if (!list.restart_after(e.code())) throw;
+    }
+  }
 }
 
 }  // namespace
@@ -172,12 +188,12 @@ int kv_remove(const common& c, const std::string& key, const kv_change& o) {
 int kv_list(const common& c, const std::string& prefix, bool values, const wire::page& part, const stale_options& o) {
   auto node = c.connect();
   wire::get_kv g{prefix, true, !values, o.wanted(), part};
-  const auto l = part.max != 0 ? node.ask(std::move(g), c.patience()) : node.ask_all(std::move(g), c.patience());
-  const bool more = part.max != 0 && l.more;
+  const auto l =
+      part.max != 0 ? node.ask(std::move(g), c.patience()) : read_whole_list(node, std::move(g), c.patience());
   if (c.as_json) {
     json r = json::array();
     for (const auto& v : l.values) r.push_back(to_json(v, values));
-    json all{{"revision", l.revision}, {"entries", std::move(r)}, {"more", more}};
+    json all{{"revision", l.revision}, {"entries", std::move(r)}, {"more", l.more}};
     if (l.as_of) all["as_of"] = to_json(*l.as_of);
     print(all);
     return ok;
@@ -194,7 +210,7 @@ int kv_list(const common& c, const std::string& prefix, bool values, const wire:
     t.add(row);
   }
   print_text(t.text() + (l.as_of ? words(*l.as_of) + "\n" : ""));
-  if (more) complain(fmt::format("there are more keys: continue with --after '{}'", l.values.back().key));
+  if (l.more) complain(fmt::format("there are more keys: continue with --after '{}'", l.values.back().key));
   return ok;
 }
 
