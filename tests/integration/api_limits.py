@@ -110,6 +110,10 @@ def details(at, shop):
     exists = {"If-Match": "*"}
     same("If-Match: * needs the key", [at(method, "values/small", None, exists).status for method in ("PUT", "DELETE", "PUT", "DELETE")], [200, 200, 412, 412])
     tag = at("PUT", "values/v", "whole").headers["ETag"]
+    same("a condition without a revision is refused",
+         {at(method, "values/v", None, {"If-Match": text}).code for method in ("PUT", "DELETE") for text in ("", '""', '"undefined"')} |
+         {at("POST", "transactions", {"if": [{"key": "v", **more}], "then": [{"op": "remove", "key": "v"}]}).code
+          for more in ({}, {"revision": None}, {"revision": ""})}, {"bad_argument"})
     same("a partial PUT is refused", at("PUT", "values/v", "le", {"Content-Range": "bytes 3-4/5"}).status, 400)
     same("a GET honours conditions, and may have an absolute target",
          [int(at.raw(f"GET http://localhost/v1/values/v HTTP/1.0\r\n{condition}\r\n\r\n".encode()).split()[1])

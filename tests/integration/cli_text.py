@@ -23,6 +23,9 @@ def numbers(c):
                   "kv put k v --if-revision=-1", "lock break l 99999999999999999999"]:
         got = c.run("a", *words.split())
         check(f"{words} is refused", got[0] == 2 and "not a whole number" in got[2], got)
+    for words in [("put", "k", "v", "--if-revision", ""), ("txn", "--put", "k", "v", "--if", "k", ""), ("txn", "--add", "k", "")]:
+        got = c.run("a", "kv", *words)
+        check(f"an empty number is refused in {words}", got[0] == 2 and "must not be empty" in got[2], got)
     check("a timeout of centuries does not expire", c.run("a", "kv", "put", "007", "10", "--timeout", "9999999999")[0] == 0)
     check("nan is no duration", c.run("a", "status", "--timeout", "nan")[0] == 2)
     for typed, value in [("0100MB", 10**8), ("1.5GiB", 3 << 29), ("4.35 mb", 4_350_000), ("0x10Mi", 16 << 20), ("09000000", 9_000_000)]:

@@ -88,13 +88,15 @@ class kv_words : word_group {
     };
     add_part("--if", step_.conditions, "KEY REVISION",
              "Commit only if the key has this revision; 0 means that the key must not exist")
-        ->transform(unsigned_number().application_index(1));
+        ->transform(unsigned_number().application_index(1))
+        ->check(not_empty());
     add_part("--remove-prefix", step_.prefixes, "PREFIX",
              "Remove all keys that start with this prefix, up to 10,000 keys");
     add_part("--remove", step_.removed, "KEY", "Remove a key");
     add_part("--put", step_.values, "KEY VALUE", "Set the value of a key");
     add_part("--add", step_.amounts, "KEY AMOUNT", "Add an integer to a counter")
-        ->transform(signed_number().application_index(1));
+        ->transform(signed_number().application_index(1))
+        ->check(not_empty());
     add_ttl(s, "Set this TTL on the keys written by --put and on any new counters created by --add [default: never]");
     add_lock(s);
     add_other_services(s);
