@@ -251,7 +251,7 @@ struct [[nodiscard("return this result from the handler")]] work_result {
   /// instead if the work is unfinished.
   static work_result done() { return {}; }
   /// Reports success with a result of arbitrary bytes, which is kept for queue_controls::result_ttl. A result larger
-  /// than 64 KiB is discarded with a note in queue_entry::error, and the entry is still completed.
+  /// than 64 KiB is discarded. The entry is still completed, but queue::wait() fails with errc::limit.
   static work_result done_with(std::string result) { return {kind::done, std::move(result), {}}; }
   /// Reports that this attempt failed, with the error message `why`. The entry is retried after `backoff` (by default
   /// the queue's backoff), or dead-lettered if it has no attempts left. If the worker is stopping, the entry is
@@ -449,7 +449,8 @@ class [[gnu::visibility("default")]] queue {
   /// Blocks until the entry is completed, dead-lettered, cancelled or expired, and returns its status. Fails with
   /// errc::timeout if that takes longer than `timeout`, errc::not_found if the entry does not exist or is deleted, and
   /// errc::bad_argument if the queue has no queue_controls::result_ttl. Time spent waiting for a quorum can extend the
-  /// call beyond `timeout`.
+  /// call beyond `timeout`. Fails with errc::limit if the entry has completed, but its result was discarded for its
+  /// size; entry() still returns its status.
   entry_status wait(std::uint64_t id, ms timeout) const;
   entry_status wait(std::uint64_t id, ms timeout, std::error_code&) const;
 

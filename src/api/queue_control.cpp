@@ -92,6 +92,7 @@ errand<entry_status> await_entry(const std::string& name, std::uint64_t id, ms t
                   fmt::format("the queue '{}' has no entry {}: it may have been removed, or its result TTL has passed",
                               name, id));
     auto& found = page->entries.front();
+    if (auto discarded = wire::discarded_result(name, found)) return tl::unexpected(std::move(*discarded));
     if (is_final(found.state)) return result<entry_status>(entry_status_of(name, std::move(found)));
     const auto left = std::chrono::ceil<ms>(deadline - std::chrono::steady_clock::now());
     if (left > ms(0)) return wire::request(wire::wait_entry{name, id, left});

@@ -85,6 +85,19 @@ TEST_CASE_METHOD(controlled_queue, "a producer waits for the result of an entry 
   CHECK(ec == errc::bad_argument);
 }
 
+TEST_CASE_METHOD(controlled_queue, "a wait for a discarded result fails, although the entry has completed") {
+  const auto id = q.add({.message = "m"});
+  outcomes.put(work_result::done_with(std::string(65'537, 'x')));
+  CHECK(code_of([&] { q.wait(id, patience); }) == errc::limit);
+  CHECK_THROWS_WITH(q.wait(id, 0ms), Catch::Matchers::StartsWith("entry 1 of the queue 'q' completed, but"));
+  CHECK(status(id).state == entry_state::completed);
+
+  const auto retried = q.add({.message = "m"});
+  outcomes.put(work_result::retry("an earlier error", 1ms));
+  outcomes.put(work_result::done());
+  CHECK(q.wait(retried, patience).result.empty());
+}
+
 TEST_CASE_METHOD(controlled_queue, "a cancelled entry blocks its group until its handler returns") {
   const auto id = q.add({.group = "g"}), next = q.add({.group = "g"});
   const auto running = deliveries.take();

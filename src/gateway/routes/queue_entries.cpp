@@ -60,6 +60,14 @@ void list_queue_entries(exchange& x) {
         });
 }
 
+void refuse_discarded_result(const std::string& queue, const wire::entry_status& s) {
+  const auto discarded = wire::discarded_result(queue, s);
+  if (!discarded) return;
+  auto p = problem_of(*discarded);
+  p.more = {{"repeat", "no"}, {"remedy", "The work is done. Omit wait_ms to get the entry without its result."}};
+  throw p;
+}
+
 void show_entry(exchange& x) {
   const auto id = x.query.number("id");
   const auto look_up = [&x, id] {
@@ -68,6 +76,7 @@ void show_entry(exchange& x) {
         refuse(errc::not_found,
                fmt::format("the queue '{}' has no entry {}: it may have been removed, or its result TTL has passed",
                            x.name, id));
+      if (x.query.has("wait_ms")) refuse_discarded_result(x.name, page.entries.front());
       const auto reply = [&x, s = page.entries.front()](const wire::entry_history& history) {
         x.reply(render::to_json(x.name, s, history));
       };
@@ -117,7 +126,8 @@ std::span<const route> entry_routes() {
        .options = "action id state failed group type search release_keys after", .required = "action",
        .answer = "entries_changed"},
       {.method = "GET", .path = "entry/", .needs = role::read, .serve = show_entry,
-       .help = "Get a queue entry's state, progress, result or error, and history, or wait until it has finished.",
+       .help = "Get a queue entry's state, progress, result or error, and history, or wait until it has finished. "
+               "A wait fails with limit if the entry has completed, but its result was discarded.",
        .options = "id wait_ms", .required = "id", .answer = "entry_status"},
       {.method = "PUT", .path = "progress/", .needs = role::write, .serve = put_progress,
        .help = "Set the progress of an active queue entry to the request body.", .options = "id fence",

@@ -3,9 +3,11 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "base/limit_kind.hpp"
 #include "services/queues/types.hpp"
 #include "wire/request.hpp"
 
@@ -123,6 +125,16 @@ struct entry_status {
   std::string worker{}, progress{}, result{};
   bool has_history = false;  ///< get_entry_history has something to return.
 };
+
+/// Returns the failure of a wait for this entry if its result was discarded, which is the only error that a completed
+/// entry can have.
+inline std::optional<failure> discarded_result(const std::string& queue, const entry_status& s) {
+  if (s.state != machine::entry_state::completed || s.entry.error.empty()) return std::nullopt;
+  return limit_failure(limit_kind::stored_data,
+                       "entry " + std::to_string(s.entry.id) + " of the queue '" + queue + "' completed, but " +
+                           s.entry.error +
+                           ": let the handler store large results elsewhere, and return their location");
+}
 
 struct entry_history {
   std::vector<machine::entry_attempt> attempts{};  ///< The oldest one is first.

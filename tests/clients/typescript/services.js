@@ -157,7 +157,10 @@ await test("return values are ignored, and no result repeats the work", async (u
     return cases[entry.message][0](setResult);
   }, { concurrency: 10, onError: (error) => errors.push(error.code) }));
   for (const id of await queue.addAll(Object.keys(cases))) {
-    const { state, message, result, error } = await queue.wait(id);
+    const { state, message, result, error } = await queue.wait(id).catch((refusal) => {
+      assert.deepEqual([refusal.code, refusal.repeat], ["limit", "no"]);
+      return queue.entry(id);
+    });
     const [, expected, note = /^$/] = cases[message];
     assert.deepEqual([state, result.bytes], ["completed", Buffer.from(expected)]);
     assert.match(error ?? "", note);

@@ -150,7 +150,9 @@ def results(bed: Testbed) -> None:
         task = worker.take()
         equal((task.message, task.hex, task.traceparent), ("ä", "c3a4", None))
         task.finish(outcome="done", result="\x01" * (1 << 20))  # As JSON, this exceeds the size limit of a request.
-        status = client.wait(name=name, entry=entry, timeout=TIMEOUT)
+        with fails("limit"):
+            client.wait(name=name, entry=entry, timeout=TIMEOUT)
+        status = client.entry(name=name, entry=entry)
         equal((pick(status, "state", "attempt", "result"), bool(status["error"])), (["completed", 1, ""], True))
 
 

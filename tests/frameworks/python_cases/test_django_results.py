@@ -2,6 +2,7 @@
 
 import pytest
 
+from coterie import Limit
 from coterie.tasks import TaskResult
 from support import PATIENCE
 from waiting import eventually
@@ -24,6 +25,13 @@ def test_a_result_that_cannot_be_stored_does_not_repeat_the_task(app, queue, kin
     result = finished(app.convert.using(queue_name=queue).enqueue(kind))
     assert (app.calls.count(kind), result.attempts, result.status, seen) == (1, 1, "FAILED", ["FAILED"])
     assert result.errors[0].exception_class is error
+
+
+def test_a_discarded_result_is_not_none(app, queue):  # noqa: F811
+    result = finished(app.convert.using(queue_name=queue).enqueue("large"))
+    assert result.status == "SUCCESSFUL"
+    with pytest.raises(Limit, match="completed, but"):
+        result.return_value
 
 
 def test_a_result_outlives_its_task(app, queue, monkeypatch):  # noqa: F811

@@ -99,7 +99,7 @@ def test_backoff_doubles_up_to_its_maximum():
 
 @pytest.mark.parametrize("action, error, text", [
     (lambda: 1 / 0, TaskFailed, "ZeroDivisionError"), (sys.exit, TaskFailed, "SystemExit"),
-    (object, TaskFailed, "not JSON serializable"), (lambda: "x" * 70_000, coterie.Limit, "succeeded, but")])
+    (object, TaskFailed, "not JSON serializable"), (lambda: "x" * 70_000, coterie.Limit, "completed, but")])
 def test_outcomes_that_are_not_retried(queue, action, error, text):
     result = task(queue=queue, retries=3, backoff=0, retry_on=TypeError)(lambda: action()).enqueue()
     with TaskWorker(queue, concurrency=1):

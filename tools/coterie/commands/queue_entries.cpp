@@ -150,12 +150,11 @@ int print_entry_result(const common& c, const std::string& name, const wire::ent
     print(to_json(name, s));
   else if (!s.result.empty())
     print_data(s.result + (stdout_is_terminal() && !s.result.ends_with('\n') ? "\n" : ""));
+  if (const auto discarded = wire::discarded_result(name, s)) raise(*discarded);
+  if (s.state == machine::entry_state::completed) return ok;
   const auto& e = s.entry;
-  const auto outcome = fmt::format("entry {} is {}{}", e.id, entry_state_text(s),
-                                   e.error.empty() ? "" : "; its last error was: " + visible(e.error));
-  if (s.state != machine::entry_state::completed) throw command_error(failed, outcome);
-  if (s.result.empty() && !e.error.empty()) complain(outcome);  // The result may have been too large.
-  return ok;
+  throw command_error(failed, fmt::format("entry {} is {}{}", e.id, entry_state_text(s),
+                                          e.error.empty() ? "" : "; its last error was: " + visible(e.error)));
 }
 
 int queue_entries(const common& c, const std::string& name, const entry_listing& listing) {

@@ -81,7 +81,10 @@ class OtherRevision(Error):
 
 
 class Limit(Error):
-    """The request exceeds a size or capacity limit. It had no effect."""
+    """The request exceeds a size or capacity limit, and had no effect.
+
+    A wait also raises it if its entry has completed with a result that was too large to keep.
+    """
 
     code = "limit"
 

@@ -25,7 +25,7 @@ def fail(context, times):
 @task
 def convert(kind):
     calls.append(kind)
-    return {"decimal": Decimal("9.99"), "nan": float("nan")}[kind]
+    return {"decimal": Decimal("9.99"), "nan": float("nan"), "large": "x" * 70_000}[kind]
 
 
 @task

@@ -200,7 +200,8 @@ class Queue(NamedService):
         """Waits until the entry is completed, dead, cancelled or expired, and returns its status.
 
         Raises Timeout after `timeout` seconds; a failover can delay that. Raises NotFound if the
-        entry does not exist, and BadArgument if the queue has no result TTL.
+        entry does not exist, and BadArgument if the queue has no result TTL. Raises Limit if the
+        entry has completed, but its result exceeded 64 KiB.
         """
         timeout = in_seconds(timeout)
         deadline = math.inf if timeout is None else monotonic() + timeout

@@ -22,7 +22,7 @@ from django.utils import timezone
 from django.utils.json import normalize_json
 from django.utils.module_loading import import_string
 
-from .. import EntryStatus, tasks
+from .. import EntryStatus, Limit, tasks
 from .._callers import ASYNC, Caller, blocking
 from .._core.services.failures import traceback_of
 from .._workarounds import current_attempt, last_failure
@@ -35,6 +35,16 @@ _STATUS_BY_STATE = {
     "active": TaskResultStatus.RUNNING, "completed": TaskResultStatus.SUCCESSFUL,
     "dead": TaskResultStatus.FAILED, "cancelled": TaskResultStatus.FAILED,
     "expired": TaskResultStatus.FAILED}
+
+
+class _Result(TaskResult):
+    @property
+    def return_value(self) -> Any:
+        """Raises Limit if the task has succeeded, but its result exceeded 64 KiB."""
+        value = super().return_value
+        if isinstance(value, Limit):
+            raise Limit(str(value))
+        return value
 
 
 class CoterieBackend(BaseTaskBackend):
@@ -108,6 +118,8 @@ class CoterieBackend(BaseTaskBackend):
             status=status, started_at=started, last_attempted_at=started,
             finished_at=_local(entry.finished), worker_ids=[entry.worker or ""] * attempts,
             errors=[_task_error(entry)] if has_failed or (entry.error and attempts) else [])
+        if entry.state == "completed" and entry.error:
+            return _with_value(result, Limit(f"task {result_id} completed, but {entry.error}"))
         return _with_value(result, json.loads(entry.result or "null"))
 
     def _task_of(self, entry: EntryStatus, message: Mapping[str, Any]) -> Task:
@@ -120,7 +132,7 @@ class CoterieBackend(BaseTaskBackend):
 
     def _ready_result(self, task: Task, id: str, message: Mapping[str, Any]) -> TaskResult:
         enqueued = datetime.fromisoformat(message["django"]["enqueued_at"])
-        return TaskResult(
+        return _Result(
             task=task, id=id, backend=self.alias, args=message["args"], kwargs=message["kwargs"],
             status=TaskResultStatus.READY, enqueued_at=enqueued, started_at=None,
             last_attempted_at=None, finished_at=None, errors=[], worker_ids=[])

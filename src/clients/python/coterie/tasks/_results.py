@@ -118,8 +118,8 @@ class TaskResult(Generic[R]):
                                {"code": status.state})
             error.failure = status.failure
             raise error
-        if not status.result and status.error:
-            raise Limit(f"task {status.type} ({self.id}) succeeded, but {status.error}")
+        if status.error:  # A node of 1.3.0 does not fail the wait itself.
+            raise Limit(f"task {status.type} ({self.id}) completed, but {status.error}")
         return cast(R, decode(status.result or b"null"))
 
 

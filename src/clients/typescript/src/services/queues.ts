@@ -260,8 +260,8 @@ export class Queue<In = Data | NewQueueEntry<Data>, Out = unknown> {
   /**
    * Waits until an entry is completed, dead, cancelled or expired, and returns its status. Throws a
    * `CoterieError` with the code `timeout` after `timeoutMs`, which may be 0 or `Infinity` and
-   * defaults to the client's. The code is `not_found` if there is no such entry, and `bad_argument`
-   * without a result TTL.
+   * defaults to the client's. The code is `not_found` if there is no such entry, `bad_argument`
+   * without a result TTL, and `limit` if the entry has completed, but its result exceeded 64 KiB.
    */
   async wait(id: number, options: CallOptions = {}): Promise<EntryStatus & Out> {
     rejectUnknown("queue.wait", options, CALL);

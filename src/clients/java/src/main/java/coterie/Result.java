@@ -47,7 +47,7 @@ public final class Result {
   /**
    * Reports success with a message. For a job run, the message is stored in the job's history. For
    * a queue entry, it is the result, which is kept for the queue's result TTL. A result larger than
-   * 64 KiB is discarded, and the entry is completed with an error that says so.
+   * 64 KiB is discarded. The entry is still completed, but a wait for it fails with {@code limit}.
    */
   public static Result done(String message) {
     var text = String.valueOf(message);

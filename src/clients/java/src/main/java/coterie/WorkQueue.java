@@ -298,8 +298,8 @@ public final class WorkQueue {
    * cluster is unreachable, the call fails up to five seconds after the timeout.
    *
    * @throws CoterieException with the code {@code timeout} if the timeout elapses,
-   *     {@code not_found} if there is no such entry, or {@code bad_argument} if the queue has no
-   *     result TTL
+   *     {@code not_found} if there is no such entry, {@code bad_argument} if the queue has no
+   *     result TTL, or {@code limit} if the entry has completed, but its result exceeded 64 KiB
    */
   public EntryStatus wait(long id, Duration timeout) throws InterruptedException {
     var status = new EntryWait(transport, name, id, timeout).start();
