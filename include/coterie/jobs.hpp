@@ -100,10 +100,8 @@ std::optional<wall_time> next_run(const schedule& when, std::chrono::time_point<
 // ---- Job definitions and results
 
 /// Selects how a job makes up for missed runs. A run is missed if it cannot be assigned to a node within a second of
-/// its scheduled time, because the cluster has no quorum, no leader or no suitable node.
-///
-/// If no node can run the job because of a recent outage or because its callback has just been removed, a due run waits
-/// up to a minute for a node to register the callback. If none does, the run is recorded as outcome::unavailable.
+/// its scheduled time, because the cluster has no quorum or no leader, or no active node has registered its callback.
+/// The run of a one-time job is also missed while it waits for an earlier run under overlap::skip.
 enum class misfire {
   fire_once,  ///< Execute only the latest missed run, and only if it is no older than job_config::catch_up.
   skip,       ///< Do not make up for missed runs.
@@ -111,7 +109,7 @@ enum class misfire {
 };
 /// How to handle a run that becomes due while an earlier run of the same job is still in progress.
 enum class overlap {
-  skip,   ///< Skip the new run and record it as outcome::skipped.
+  skip,   ///< Skip the new run and record it as outcome::skipped. The run of a one-time job waits instead.
   allow,  ///< Let the runs execute concurrently.
   /// Start the new run when the earlier one finishes. If several runs become due meanwhile, only the latest is kept.
   queue_one,
@@ -129,8 +127,8 @@ enum class outcome {
   success,  ///< The job's callback returned job_result::success().
   failed,   ///< The job's callback returned job_result::failed() or threw an exception.
   aborted,  ///< The run was cancelled, or the job's callback returned job_result::aborted().
-  /// The run did not start. Either no active node had registered the job's callback, or the assigned node could not
-  /// start the work. In the second case, the run is reassigned to another node.
+  /// The run did not start. Either no active node registered the job's callback in time, or the assigned node could
+  /// not start the work. In the second case, the run is reassigned to another node.
   unavailable,
   skipped,  ///< The run was skipped, for example by the overlap or misfire policy or because the job was paused.
   lost,     ///< The run was interrupted because its node crashed, stopped, was drained or lost its lease.
@@ -162,8 +160,9 @@ struct job_config {
   job_params params{};
   /// What happens to runs that were missed.
   misfire on_misfire = misfire::fire_once;
-  /// Missed runs that are overdue by more than this duration are dropped instead of run late.
-  ms catch_up = std::chrono::hours(1);
+  /// Missed runs that are overdue by more than this duration are dropped instead of run late. If it is unset, the
+  /// limit is one hour for a recurring job, and a one-time job waits without a limit.
+  std::optional<ms> catch_up{};
   overlap on_overlap = overlap::skip;
   /// Whether to restart a run whose node fails or stops before finishing it (outcome::lost). The new attempt has the
   /// same scheduled time, the next attempt number and a larger fencing token.
@@ -249,8 +248,8 @@ struct job_details {
   /// The node that is running the job, or that would be chosen if a run started now. Empty if no node can run the job.
   std::string owner;
   job_config config;
-  /// The times of the next run and the most recent run. If `next` is in the past, the run is waiting because all nodes
-  /// are busy.
+  /// The times of the next run and the most recent run. If `next` is in the past, the run is waiting for its callback,
+  /// a free slot or an earlier run.
   std::optional<wall_time> next, last;
   std::optional<outcome> last_outcome;
   std::uint64_t version = 0;
@@ -304,7 +303,8 @@ class [[gnu::visibility("default")]] job_service {
   /// Returns true if the job was created or changed. The call is atomic, so several nodes can safely schedule the same
   /// job at once. Replacing a job neither skips nor duplicates a run.
   ///
-  /// If a one-time job is already overdue by more than job_config::catch_up, the call logs a warning and returns false.
+  /// If a new one-time job is already overdue by more than job_config::catch_up, or by more than an hour if that is
+  /// unset, the call logs a warning and returns false.
   /// Fails with errc::bad_name, errc::bad_cron (thrown as cron_error), errc::bad_argument or errc::limit.
   bool schedule_job(std::string_view id, const job_config&, if_exists = if_exists::update);
   bool schedule_job(std::string_view id, const job_config&, if_exists, std::error_code&);

@@ -58,6 +58,7 @@ enum class planted_bug : std::uint8_t {
   moving_past,           ///< machine: an entry does not record when its events happened, so an outage moves them
   unchecked_founders,    ///< swim: an expected founder promises a ballot of other nodes than it sees
   requeuing_drain,       ///< engine: a drain requeues the entry of a client's handler that is still running
+  dropped_job,           ///< engine: the leader drops a one-time job that has missed its time
   dropped_notice,        ///< machine: a failure notice is discarded if its target is full
   underrated_drift,      ///< engine: leases allow for a clock drift of 0.9% instead of 1%
   crowded_values,        ///< swim: departed members keep their values when living ones need the room
@@ -67,7 +68,7 @@ enum class planted_bug : std::uint8_t {
   trusted_leave,         ///< engine: no cache is cleared for a member that has left, whatever it invalidated last
 };
 
-inline constexpr std::array<std::string_view, 55> planted_bug_names{"none",
+inline constexpr std::array<std::string_view, 56> planted_bug_names{"none",
                                                                     "double_vote",
                                                                     "commit_old_term",
                                                                     "early_ack",
@@ -115,6 +116,7 @@ inline constexpr std::array<std::string_view, 55> planted_bug_names{"none",
                                                                     "moving_past",
                                                                     "unchecked_founders",
                                                                     "requeuing_drain",
+                                                                    "dropped_job",
                                                                     "dropped_notice",
                                                                     "underrated_drift",
                                                                     "crowded_values",

@@ -1,8 +1,6 @@
 // What the services ask of the leader's side of their node. kernel/leader/leadership.hpp implements it.
 #pragma once
 
-#include <string>
-
 #include "machine/command.hpp"
 #include "wire/peer.hpp"
 
@@ -17,8 +15,6 @@ class leader_calls {
   virtual void on_keepalive(node_id from, const wire::keepalive&) = 0;
   virtual void on_client_opened(session_epoch) = 0;
   virtual void on_client_ended(session_epoch) = 0;
-  /// A node unregistered this runner, or stopped taking work for it.
-  virtual void on_runner_withdrawn(const std::string& runner) = 0;
   /// Makes a leader look for duties in this turn.
   virtual void wake_duties() = 0;
 

@@ -92,7 +92,6 @@ struct options {
   std::size_t max_kept_locks = 1'000;  ///< locks that a node keeps for its next caller; 0 = none
   duration keep_locks = 10s;           ///< without use; and one that others wanted first is not kept for so long
   std::size_t relay_fan_out = 8;       ///< nodes that one feeds (docs/internals/consensus.md 1.3)
-  duration runner_patience = 60s;  ///< a due job waits so long for a host that has just started (docs/services/jobs.md)
   std::uint32_t job_places = machine::usual_places;  ///< runs that begin here at once
   /// The time between periodic comparisons of the replicas. With 0, this node neither starts nor joins them.
   std::chrono::milliseconds verify_interval = 24h;

@@ -8,7 +8,6 @@
 #include <iterator>
 #include <map>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -30,12 +29,6 @@ struct outlook {
   /// When it last had claimed all that it could. What fell due since then is late by its own work only, so on time; an
   /// older time has waited for a leader, or for a node that can run it.
   wall_time settled = wall_time::max();
-  /// Times up to here at which no node has the runner are `unavailable`. Later ones wait for one.
-  wall_time given_up = wall_time::max();
-  /// The end of the grace period of each runner that was recently withdrawn; null if there are none.
-  const std::map<std::string, instant, std::less<>>* withdrawn = nullptr;
-  /// The longest that a due run waits for such a runner.
-  milliseconds grace{0};
   /// Until when sessions count as heard. The others get no runs, for they may be over. Null: all are heard.
   const std::map<session_epoch, instant>* heard = nullptr;
   instant steady = instant::min();
@@ -52,12 +45,6 @@ struct outlook {
   /// Nodes that get no runs.
   std::vector<node_id> avoided{};
 
-  /// Returns `given_up` for the jobs of one runner, taking its grace period into account.
-  wall_time given_up_for(std::string_view runner) const {
-    if (withdrawn == nullptr) return given_up;
-    const auto it = withdrawn->find(runner);
-    return it != withdrawn->end() && steady < it->second ? std::min(given_up, now - grace) : given_up;
-  }
   /// Returns `now` on the scale of turn::lived.
   wall_time lived(const global_record& g) const { return now - g.leapt - leapt; }
   bool avoids(node_id n) const { return std::find(avoided.begin(), avoided.end(), n) != avoided.end(); }

@@ -338,13 +338,6 @@ bool registry::may_work(session_epoch epoch) const {
   return m != nullptr && !m->removed;
 }
 
-bool registry::returns(std::string_view runner) const {
-  const auto with = with_runner_.find(runner);
-  return with != with_runner_.end() && std::any_of(with->second.begin(), with->second.end(), [&](session_epoch e) {
-           return may_own(e, runner) || session(e)->stopping;
-         });
-}
-
 std::vector<std::pair<session_epoch, node_id>> registry::owners(std::string_view runner) const {
   std::vector<std::pair<session_epoch, node_id>> out;
   const auto with = with_runner_.find(runner);

@@ -74,8 +74,6 @@ class registry {
   bool may_work(session_epoch) const;
   /// May own jobs of this runner: may work, and has the runner.
   bool may_own(session_epoch, std::string_view runner) const;
-  /// Somebody may own jobs of this runner, or stops in order and is expected back with it.
-  bool returns(std::string_view runner) const;
   /// Sessions that may own jobs of this runner.
   std::vector<std::pair<session_epoch, node_id>> owners(std::string_view runner) const;
   /// Who has which runner, whether or not it may own jobs now.

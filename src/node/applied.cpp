@@ -78,18 +78,12 @@ void node::on_happening(const machine::happening& h) {
 void node::on_kernel_happening(const machine::happening& h) {
   visit_in(machine::kernel_happenings(), h,
            overloaded{
-               [&](const machine::session_opened& x) {
-                 session.on_opened(x.session);
-                 leader->leadership.on_session_opened();
-               },
+               [&](const machine::session_opened& x) { session.on_opened(x.session); },
                [&](const machine::session_ended& x) {
                  session.on_ended(x.epoch);
                  leader->leadership.on_session_ended(x);
                },
-               [&](const machine::activity_changed& x) {
-                 activities.look(x.node);
-                 leader->leadership.on_activity_changed(x.node);
-               },
+               [&](const machine::activity_changed& x) { activities.look(x.node); },
                [&](const machine::member_changed& x) {
                  tree.on_change();
                  if (x.what == machine::member_change::failed) ctx.stats.add("view.failed");

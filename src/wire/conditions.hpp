@@ -71,6 +71,7 @@ inline constexpr auto condition_kinds = std::to_array<condition_kind>({
     {"queue_limit", severity::warning, "queue"},
     {"queue_backlog", severity::warning, "queue"},
     {"dead_letters", severity::warning, "queue"},
+    {"job_late", severity::warning, "job"},
     {"job_failed", severity::warning, "job"},
     {"job_behind_hung_handler", severity::warning, "job"},
     {"index_failing", severity::warning, "node"},

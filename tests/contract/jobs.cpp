@@ -99,8 +99,7 @@ TEST_CASE("a job outlives its runner, and a stop of all nodes") {
   CHECK(w.runs(w.runners[0]).front().params == job.job.config.params);
   w.all_runs();
   w.cancel(0, w.runners[0]);
-  w.run(65s);  // what waits for a runner after a start is given up after a minute
-  CHECK(w.record(0).last_outcome == machine::outcome::unavailable);
+  w.run(5s);
   const auto last = w.record(0).last;
   for (std::size_t i = 0; i < w.size(); ++i) w.kill(i);
   for (std::size_t i = 0; i < w.size(); ++i) w.restart(i);
@@ -111,20 +110,16 @@ TEST_CASE("a job outlives its runner, and a stop of all nodes") {
   REQUIRE(w.run_until([&] { return !w.runs(w.runners.begin()->second).empty(); }, 5s));
 }
 
-TEST_CASE("a due run waits for a minute after its runner was last registered") {
+TEST_CASE("a due run waits for its runner as long as its catch_up allows") {
   host_nodes w(GENERATE(1, 3));
   const auto host = (*w.leader() + 1) % w.size();
-  w.offer(host);
-  w.run(65s);  // the grace period after the cluster's start is over
   const auto due = w.now().wall + 20s;
   auto job = host_nodes::every(24h);
   job.job.config.when = calendar::interval_schedule{24h, due};
+  job.job.config.catch_up = 2min;
   REQUIRE(is<wire::job_added>(w.ask(0, job)));
-  w.schedule("other", 20s, "never registered");
-  w.cancel(host, w.runners[host]);
-  w.run(55s);
+  w.run(90s);
   REQUIRE_FALSE(w.record(0).last_outcome);
-  CHECK(jobs_in(*w[0].look().machine).all().at("other").last_outcome == machine::outcome::unavailable);
 
   SECTION("the runner returns") {}
   SECTION("the leader restarts first") {
@@ -139,7 +134,7 @@ TEST_CASE("a due run waits for a minute after its runner was last registered") {
     REQUIRE(is<wire::job_added>(w.ask(0, job)));
   }
   SECTION("the runner stays away") {
-    w.run(7s);
+    w.run(55s);
     CHECK(w.record(0).last_outcome == machine::outcome::unavailable);
     CHECK(w.record(0).history_count == 1);
     return;

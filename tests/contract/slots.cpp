@@ -134,21 +134,16 @@ TEST_CASE_METHOD(slot_nodes, "a node whose job slots are all hung neither keeps 
   abandoned_run(backup, "cancellation");
   CHECK(warning().empty());
   add_job("x", "backup", machine::misfire_policy::fire_once);
-  run(70s);  // A run waits only for a minute if no node has its runner.
+  run(70s);
   SECTION("another node gets them") {
     const auto other = runner(1);
     CHECK(run_until([&] { return runs(other).size() == 1; }, 1s));
   }
   SECTION("the slot is freed when the runner's process exits") {
     cancel(0, backup);
-    run(50s);
+    run(70s);
     const auto restarted = runner();
     CHECK(run_until([&] { return runs(restarted).size() == 1; }, 1s));
-  }
-  SECTION("they are dropped if the runner stays away for a minute") {
-    cancel(0, backup);
-    run(65s);
-    CHECK(jobs_in(*(*this)[0].look().machine).all().at("x").last_outcome == machine::outcome::unavailable);
   }
   SECTION("a runner with its own executor needs no slot") {
     const auto other = call(0, wire::add_runner{.runner = "mail", .apart = true});

@@ -65,14 +65,14 @@ final class SchedulerChecks {
     check("a local job belongs to one client", SchedulerChecks::localJobs);
   }
 
-  /** A runner counts as unavailable only after a minute, so other checks run meanwhile. */
+  /** The job has no runner while the other checks run. */
   static void scheduleOrphan() {
-    a().scheduler().scheduleJob("orphan", job("late").every(ofSeconds(1)));
+    a().scheduler().scheduleJob("orphan", job("late").at(Instant.now()));
   }
 
   static void checkOrphan() {
     check("a job waits for its missing runner", () -> {
-      eventually(ofSeconds(75), () -> outcomes("orphan"), all -> all.contains("unavailable"));
+      eventually(ofSeconds(3), () -> outcomes("orphan"), all -> all.isEmpty());
       use(c().scheduler().registerJobRunner("late", run -> Result.done()));
       eventually(ofSeconds(3), () -> outcomes("orphan"), all -> all.contains("success"));
     });

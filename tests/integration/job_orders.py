@@ -7,6 +7,7 @@ usage: COTERIE=path/to/coterie job_orders.py
 import json
 import os
 import pathlib
+import time
 
 from api import monitoring
 from nodes import check, cluster, eventually, finish, same, workspace
@@ -132,6 +133,10 @@ def schedules(c):
     check("also before the id", added and added["next"] == "2030-12-26T08:00:00Z", added)
     wrong = c.run("a", "job", "add", "y", "--cron", "0 0 8 * * ?", "--runner", "say", "--except", "2030-02-30")
     check("a day that does not exist is named", wrong[0] == 2 and "2030-02-30" in wrong[2], wrong)
+    overdue = ("job", "add", "overdue", "--runner", "say", "--at", time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() - 7200)))
+    check("a job that is two hours overdue is refused", c.run("a", *overdue)[0] != 0)
+    c.must("a", *overdue, "--catch-up", "3h")
+    check("unless --catch-up allows that", eventually(lambda: outcomes(c, "b", "overdue") == ["success"]))
 
 
 def chains(c: cluster) -> None:

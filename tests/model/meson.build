@@ -1,7 +1,7 @@
 # Small models of the protocols. Change a protocol only together with its model.
 foreach name : [
   'ahead', 'cache_leases', 'client_leases', 'client_polls', 'client_writes',
-  'deliveries', 'founding', 'founding_by_name', 'genesis', 'grace', 'jobs', 'locks', 'managed', 'near_caches',
+  'deliveries', 'founding', 'founding_by_name', 'genesis', 'jobs', 'locks', 'managed', 'near_caches',
   'pair', 'resends', 'restarts', 'sessions', 'shares', 'voters',
 ]
   uses = name == 'managed' ? managed_rules_dep : []

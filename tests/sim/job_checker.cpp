@@ -14,7 +14,8 @@ namespace coterie::sim {
 
 namespace {
 using std::chrono::milliseconds;
-constexpr milliseconds tolerance{1'000};  // of a fire that is on time (docs/services/jobs.md)
+constexpr milliseconds tolerance{1'000};    // of a fire that is on time (docs/services/jobs.md)
+constexpr milliseconds least_wait{60'000};  // for a missing runner
 constexpr milliseconds ever{1'000'000'000'000};
 constexpr milliseconds most_ahead{110};      // that a run is claimed before its time
 constexpr milliseconds clocks_apart{55};     // by which a node may begin too early
@@ -36,6 +37,15 @@ bool is_paused(const machine::job_run_record& r) {
 const calendar::schedule& times_of(const machine::job_config& c) {
   static const calendar::schedule next = calendar::once_schedule{};
   return std::holds_alternative<calendar::once_schedule>(c.when) ? next : c.when;
+}
+
+/// Returns how late a missed time of the job may run.
+milliseconds catch_up(const machine::job_config& c) {
+  return c.catch_up.value_or(std::holds_alternative<calendar::once_schedule>(c.when) ? ever : milliseconds(1h));
+}
+
+bool is_never_dropped(const machine::job_config& c) {
+  return catch_up(c) == ever && c.on_misfire != machine::misfire_policy::skip;
 }
 
 bool is_one_by_one(const machine::job_config& c) { return c.on_overlap != machine::overlap_policy::allow; }
@@ -124,9 +134,6 @@ void job_checker::after_step(std::size_t i) {
   const auto* r = seen.raft;
   if (r == nullptr || r->current_role() != raft::role::leader) return;
   leads_since_.try_emplace(r->current_term().value, world_.now());
-  for (const auto& [id, a] : accounts_)
-    if (seen.machine->runnable(a.config.runner))
-      sightings_[{r->current_term(), a.config.runner}] = {world_.now(), r->last_index()};
 }
 
 bool job_checker::offered(const std::string& runner) const {
@@ -191,7 +198,6 @@ void job_checker::agreed(const committed_log::item& item) {
         engine::all_happenings(), h,
         overloaded{
             [&](const machine::session_opened& x) {
-              opened_before_ = std::exchange(last_opened_, world_.now());
               auto& p = sessions_[x.session.epoch];
               p = {world_.size(), world_.now()};
               for (std::size_t i = 0; i < world_.size(); ++i) {
@@ -200,10 +206,7 @@ void job_checker::agreed(const committed_log::item& item) {
                   p = {i, {}};
               }
             },
-            [&](const machine::session_ended& x) {
-              over.insert(x.epoch);
-              last_opened_ = world_.now();  // its host may come back
-            },
+            [&](const machine::session_ended& x) { over.insert(x.epoch); },
             [&](const machine::client_changed& x) {
               if (x.has_ended()) over.insert(x.epoch);
             },
@@ -332,7 +335,7 @@ void job_checker::accounted(account& a, const machine::job_run_record& r, wall_t
   if (calendar::next_after(when, r.scheduled - milliseconds(1), due, zone) != r.scheduled)
     fail(r.job, r.scheduled, "fires, and is no time of its schedule");
   const auto passed = times_between(when, due, r.scheduled, zone);
-  const auto too_old = stamp - a.config.catch_up;
+  const auto too_old = stamp - catch_up(a.config);
   a.due = calendar::next_after(when, r.scheduled, due, zone);
   // Of times that are all too old the first is recorded, for all of them.
   if (r.what && passed.count == 0 && r.scheduled <= too_old)
@@ -352,10 +355,22 @@ void job_checker::accounted(account& a, const machine::job_run_record& r, wall_t
     fail(r.job, r.scheduled, fmt::format("is made up for before {} older times", passed.count));
 }
 
+bool job_checker::is_out_of_room(const account& a, const std::string& id, const committed_log::item& item) const {
+  if (a.running.size() >= most_at_once || a.lost.size() >= most_at_once) return true;
+  // Retries took places when the leader looked, and may have gone with this entry.
+  const auto* job = jobs_in(log_.state()).find(id);
+  return replaces(item, id) && job != nullptr && job->owed.size() + a.most_failed >= most_at_once;
+}
+
 // Why a scheduled time does not end in a run.
 void job_checker::judge_record(const account& a, const machine::job_run_record& r, const committed_log::item& item) {
   const auto stamp = log_.state().globals().last_stamp - (r.version == a.version ? delay(r.job, a) : milliseconds(0));
   if (is_paused(r) || r.by_hand || r.message == "cancelled" || r.message == "a newer time took its place") return;
+  if (r.what == machine::outcome::skipped && is_out_of_room(a, r.job, item)) return;
+  const bool overlaps = a.config.on_overlap == machine::overlap_policy::skip && !a.running.empty();
+  const bool is_old_overlap = overlaps && log_.state().globals().level < level_with::late_jobs;
+  if (r.version == a.version && is_never_dropped(a.config) && !is_old_overlap)
+    return fail(r.job, r.scheduled, fmt::format("is a one-time job, and is dropped: {}", r.message));
   const bool missed = r.scheduled < stamp - tolerance;
   if (r.what == machine::outcome::unavailable) {
     // A leader has not heard yet of one that came just now, and gives nothing to nodes with a wrong clock.
@@ -364,29 +379,14 @@ void job_checker::judge_record(const account& a, const machine::job_run_record& 
     for (std::size_t i = 0; i < world_.size(); ++i) all_right = all_right && world_.wall_is_right(i);
     if (all_right && offered(a.config.runner))
       return fail(r.job, r.scheduled, "is unavailable, and a node has its runner");
-    const auto leads = leads_since_.find(item.term.value);
-    const auto began = leads == leads_since_.end() ? 0ns : leads->second;
-    const auto waited = std::max<duration>(stamp - r.scheduled, 0ms);
-    const auto patience = world_.shortest(world_.runner_patience()) - tolerance;
-    // The leader may have proposed it before it heard of the last one.
-    const auto opened = world_.now() - last_opened_ < 500ms ? opened_before_ : last_opened_;
-    if (world_.now() - std::max(began, opened) < patience && std::min(waited, world_.now() - began) < patience)
-      fail(r.job, r.scheduled, "is unavailable before runners had time to come");
-    const auto seen = sightings_.find({item.term, a.config.runner});
-    if (seen != sightings_.end() && item.index > seen->second.last_index && world_.now() - seen->second.at < patience &&
-        waited < patience)
-      fail(r.job, r.scheduled, "is unavailable within the grace period of its runner");
+    const auto limit = a.config.on_misfire == machine::misfire_policy::skip ? milliseconds(0) : catch_up(a.config);
+    if (stamp - r.scheduled < std::max(limit, least_wait) - tolerance)
+      fail(r.job, r.scheduled, "is unavailable, and could still wait for its runner");
   } else if (r.what == machine::outcome::skipped) {
-    if (a.config.on_overlap == machine::overlap_policy::skip && !a.running.empty()) return;
-    if (a.running.size() >= most_at_once || a.lost.size() >= most_at_once) return;
-    const auto now = jobs_in(log_.state()).all().find(r.job);
-    // Retries took places when the leader looked, and may have gone with this entry.
-    if (replaces(item, r.job) && now != jobs_in(log_.state()).all().end() &&
-        now->second.owed.size() + a.most_failed >= most_at_once)
-      return;
+    if (overlaps) return;
     // By the policy of the moment when the leader looked: the job may have been replaced since.
     if (missed && (r.version != a.version || a.config.on_misfire == machine::misfire_policy::skip ||
-                   r.scheduled <= stamp - a.config.catch_up))
+                   r.scheduled <= stamp - catch_up(a.config)))
       return;
     fail(r.job, r.scheduled,
          fmt::format("is skipped for no reason, {} ms late: {}", (stamp - r.scheduled).count(), r.message));
@@ -437,7 +437,9 @@ void job_checker::finished(const machine::job_run_record& r, const std::set<sess
   if (r.what == machine::outcome::aborted && r.message.ends_with("it went on after it was asked to stop"))
     executing_.erase(r.fence);
   const bool wanted = given_back || (r.what == machine::outcome::lost && a.config.rerun_if_lost);
-  if (r.by_hand || r.cancelled || r.attempt >= most_attempts || !may_owe(r, a)) return;
+  const bool has_attempts = r.attempt < most_attempts || (given_back && is_never_dropped(a.config) &&
+                                                          log_.state().globals().level >= level_with::late_jobs);
+  if (r.by_hand || r.cancelled || !has_attempts || !may_owe(r, a)) return;
   if (wanted) a.lost.emplace(owed_key_of(r, r.attempt), given_back);
   const bool newer_waits =
       std::ranges::any_of(a.lost, [](const auto& x) { return std::get<std::uint32_t>(x.first) == 0; });

@@ -35,7 +35,7 @@ class job_checker {
 
   // ---- the log's side ----
   void agreed(const committed_log::item&);
-  void after_step(std::size_t node);  ///< notes who leads, and which runners it has
+  void after_step(std::size_t node);  ///< notes who leads
   /// A lost run that is not started again, though its job wants that; empty = none.
   std::string unrepeated() const;
   /// A run of that time or an older one began a moment ago: the places for runs are taken by what is to be made up for,
@@ -80,11 +80,6 @@ class job_checker {
     std::size_t node = 0;
     std::optional<virtual_time> ended;
   };
-  /// When a leader last had a runner on an active node, and where its log ended then.
-  struct sighting {
-    virtual_time at{};
-    log_index last_index{};
-  };
 
   void read_anew();
   void trace(const committed_log::item&) const;
@@ -95,6 +90,7 @@ class job_checker {
   void accounted(account&, const machine::job_run_record&, time stamp, bool replaced = false);
   void waits(const machine::job_run_record&);
   void judge_record(const account&, const machine::job_run_record&, const committed_log::item&);
+  bool is_out_of_room(const account&, const std::string& job, const committed_log::item&) const;
   void judge_claim(const account&, const machine::job_run_record&, const committed_log::item&);
   void finished(const machine::job_run_record&, const std::set<session_epoch>& over);
   void drop_refused(const std::string& job, account&) const;
@@ -107,9 +103,7 @@ class job_checker {
   time stamp_;
   bool exclusion_ = true;
   bool was_set_back_ = false;                        ///< the log's time, ever
-  virtual_time last_opened_{}, opened_before_{};     ///< sessions
   std::map<std::string, virtual_time> not_offered_;  ///< when no node had that runner, the last time
-  std::map<std::pair<term_number, std::string>, sighting> sightings_;
   /// Job, version, scheduled time, attempt, by hand.
   using start_key = std::tuple<std::string, std::uint64_t, std::int64_t, std::uint32_t, bool>;
   static start_key key_of(const machine::job_run_record& r) {

@@ -206,6 +206,7 @@ foreach kept : [
   'lost_holds_with_delays',
   'new_cursors',
   'resends_after_lapses',
+  'runners_come_late',
   'slow_holder_fast_leader',
   'stalled_leader_leaves',
   'voters_leave_one_after_another',
@@ -217,6 +218,7 @@ endforeach
 foreach bug, kept : {
   'blind_resend': 'resends_after_lapses',
   'cursor_from_zero': 'new_cursors',
+  'dropped_job': 'runners_come_late',
   'moving_past': 'entries_outlast_a_leap',
   'paused_schedule': 'entries_outlast_a_leap',
   'requeuing_drain': 'handler_outlasts_drain',

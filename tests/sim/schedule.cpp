@@ -41,7 +41,7 @@ constexpr std::array all_settings{
     setting{"max_voters", &settings::max_voters},
     setting{"standbys", &settings::standbys},
     setting{"fan_out", &settings::fan_out},
-    setting{"runner_patience_ms", &settings::runner_patience_ms},
+    setting{"one_time_percent", &settings::one_time_percent},
     setting{"runners_late_ms", &settings::runners_late_ms},
     setting{"old_nodes", &settings::old_nodes},
     setting{"old_log", &settings::old_log},

@@ -36,7 +36,7 @@ struct settings {
   std::uint64_t stable_after_ms = 10'000, dead_grace_ms = 30'000;  ///< of voters (docs/internals/consensus.md 1.4)
   std::uint64_t turn_us = 0;  ///< a node gathers what comes for so long and handles it in one turn; 0: one by one
   std::uint64_t max_voters = 5, standbys = 2, fan_out = 8;  ///< fan_out: of relays (docs/internals/consensus.md 1.3)
-  std::uint64_t runner_patience_ms = 60'000;                ///< of jobs without a runner (docs/services/jobs.md)
+  std::uint64_t one_time_percent = 5;   ///< The share of the replaced jobs that become one-time jobs.
   std::uint64_t runners_late_ms = 1;    ///< a host offers its runners within so long after its node's start
   std::uint64_t old_nodes = 0;          ///< a set: they support only the base level, until they are upgraded
   std::uint64_t old_log = 0;            ///< The founders start from a log of this feature level; 0 means empty disks.

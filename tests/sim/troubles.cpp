@@ -16,7 +16,7 @@ std::uint32_t any_node(rng& r, const settings& s) { return static_cast<std::uint
 void draw_jobs(rng r, schedule& s) {
   const auto end = std::chrono::milliseconds(s.set.end_ms);
   if (r.chance(0.7)) s.set.runners_late_ms = r.chance(0.5) ? 1'000 : 100 + r.below(6'000);
-  if (r.chance(0.7)) s.set.runner_patience_ms = 3'000 + r.below(20'000);
+  if (r.chance(0.7)) s.set.one_time_percent = 5 + r.below(30);
   for (virtual_time t = draw_time(r, 4s, 12s); t < end; t += draw_time(r, 2s, 12s)) {
     const auto name = static_cast<std::uint32_t>(r.below(3));
     for (auto callers = 1 + r.below(4); callers > 0; --callers)

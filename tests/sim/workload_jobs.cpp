@@ -19,9 +19,9 @@ machine::job_config draw_config(rng& r) {
 }
 
 /// Every policy, and every kind of schedule.
-void draw_policies(rng& r, machine::job_config& c) {
+void draw_policies(rng& r, double one_time_share, machine::job_config& c) {
   if (r.chance(0.3)) c.when = calendar::cron_schedule{r.chance(0.5) ? "0/2 * * * * ?" : "* * * * * ?"};
-  if (r.chance(0.05)) c.when = calendar::once_schedule{};
+  if (r.chance(one_time_share)) c.when = calendar::once_schedule{};
   c.on_misfire = static_cast<machine::misfire_policy>(r.below(3));
   c.on_overlap = r.chance(0.6) ? machine::overlap_policy::skip : machine::overlap_policy::allow;
   if (r.chance(0.3)) c.catch_up = milliseconds(2'000 + r.below(20'000));
@@ -115,7 +115,7 @@ void workload::add_job(const operation& o) {
   j.job.config.rerun_if_lost = r.chance(0.3);
   if (o.what == operation_kind::replace_job) {
     j.job.replace = true;
-    draw_policies(r, j.job.config);
+    draw_policies(r, world_.one_time_share(), j.job.config);
   }
   if (world_.has_zones()) draw_zone(rng(o.x).fork(), j.job.config);
   if (auto* once = std::get_if<calendar::once_schedule>(&j.job.config.when); once != nullptr && o.x % 2 == 0)

@@ -293,7 +293,6 @@ void world::start(std::size_t i) {
   if (set_.fan_out < 4) o.job_places = 1 + i % 2;  // in some worlds runs wait for a place
   if (set_.keys != 0) o.swim.max_datagram -= secure::datagram_guard::overhead;
   o.keep_locks = 1s;
-  o.runner_patience = runner_patience();
   o.snapshot_chunk_bytes = set_.chunk_bytes;
   o.snapshot_rate = set_.chunk_bytes * 50;
   o.max_inflight_requests = set_.max_requests;

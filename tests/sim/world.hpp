@@ -114,7 +114,7 @@ class world {
   void set_other_list(std::size_t, bool);  ///< its next start is with another seed list than the others'
   bool has_other_list(std::size_t) const;  ///< as it was started
   duration session_ttl() const { return std::chrono::milliseconds(set_.session_ttl_ms); }
-  duration runner_patience() const { return std::chrono::milliseconds(set_.runner_patience_ms); }
+  double one_time_share() const { return static_cast<double>(set_.one_time_percent) / 100; }
   /// So long it takes at least until a node's clock went on by `d`.
   duration shortest(duration d) const {
     return std::chrono::duration_cast<duration>(d / (1 + static_cast<double>(set_.clock_error_ppm) / 1e6));

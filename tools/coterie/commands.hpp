@@ -264,7 +264,7 @@ struct job_add_options {
   cron_options cron;
   std::vector<std::string> params, except, tags;
   std::string typed_params;  ///< A JSON object.
-  std::string begin, end, jitter, retry_pause, keep, after, on_failure;
+  std::string begin, end, catch_up, jitter, retry_pause, keep, after, on_failure;
   std::uint32_t retries = 0;
   bool replace = false, rerun_if_lost = false, local = false, immediately = false;
 };

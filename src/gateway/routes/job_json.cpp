@@ -65,7 +65,7 @@ machine::job_config job_config_of(const arguments& a) {
   c.when = schedule_from(a);
   c.params = params_from(a.find("params"));
   c.on_misfire = a.word("on_misfire", {"fire_once", "skip", "fire_all"}, c.on_misfire);
-  c.catch_up = a.span("catch_up_ms").value_or(c.catch_up);
+  c.catch_up = a.span("catch_up_ms");
   c.on_overlap = a.word("on_overlap", {"skip", "allow", "queue_one", "cancel_running"}, c.on_overlap);
   c.rerun_if_lost = a.flag("rerun_if_lost");
   c.jitter = a.span("jitter_ms").value_or(c.jitter);

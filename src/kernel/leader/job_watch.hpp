@@ -1,5 +1,5 @@
 // What a leader knows of time and nodes when it looks for jobs that are due (docs/services/jobs.md, "Missed times"):
-// whose sessions renew, since when it has kept up, and whether runners may still come. Knows no jobs.
+// whose sessions renew, and since when it has kept up. Knows no jobs.
 #pragma once
 
 #include <map>
@@ -16,11 +16,6 @@ class job_watch {
 
   /// This node begins to lead, in whatever term: it has heard of nobody yet.
   void on_lead();
-  /// A node begins, and its host registers its runners by and by; or one has ended, and may be about to begin again.
-  void on_opened() { opened_ = ctx_.now.steady; }
-  /// Starts the grace period of a runner that a node no longer offers, since its application may be restarting.
-  /// This need not be replicated: a new leader waits a whole grace period for every runner.
-  void on_withdrawn(const std::string& runner);
   void on_renewed(const machine::session_record&);
   /// Silent until it renews again, or for good.
   void on_silent(session_epoch e) { heard_.erase(e); }
@@ -39,8 +34,6 @@ class job_watch {
   std::map<session_epoch, instant> heard_;  // until when
   std::map<node_id, std::map<std::string, std::string>> tags_;
   machine::waiting_lines waiting_;
-  std::map<std::string, instant, std::less<>> withdrawn_;  // see outlook
-  instant led_ = instant::min(), opened_ = instant::min();
   wall_time looked_ = wall_time::min(), settled_ = wall_time::min();
 };
 

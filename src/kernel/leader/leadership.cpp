@@ -331,17 +331,6 @@ void leadership::on_refused(node_id id) {
 void leadership::on_session_ended(const machine::session_ended& x) {
   keeper_.on_ended(x.epoch);
   job_watch_.on_silent(x.epoch);
-  job_watch_.on_opened();  // its host may be about to start again
-}
-
-// Other nodes that have the runner may lack the tags that a job needs, so every withdrawal counts.
-void leadership::on_runner_withdrawn(const std::string& runner) {
-  if (leads_) job_watch_.on_withdrawn(runner);
-}
-
-void leadership::on_activity_changed(node_id id) {
-  if (const auto* s = replica_->machine().newest_session(id))
-    for (const auto& runner : s->runners) on_runner_withdrawn(runner);
 }
 
 // Sessions may have come or gone.

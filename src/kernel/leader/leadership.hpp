@@ -57,12 +57,9 @@ class leadership final : public leader_calls {
   /// Its process refuses connections.
   void on_refused(node_id);
   /// The log's entries of sessions are applied.
-  void on_session_opened() { job_watch_.on_opened(); }
   void on_session_ended(const machine::session_ended&);
   void on_client_opened(session_epoch) override;
   void on_client_ended(session_epoch) override;
-  void on_runner_withdrawn(const std::string& runner) override;
-  void on_activity_changed(node_id);
   void wake_duties() override { behind_ = behind_ || replica_->leading(); }
   void on_settled();
   /// Tells all nodes whose clocks are wrong.

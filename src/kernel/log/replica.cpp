@@ -148,7 +148,6 @@ machine::outlook replica::hears_nobody() {
   static const std::map<session_epoch, instant> nobody;
   machine::outlook o{wall_time()};
   o.heard = &nobody;
-  o.given_up = wall_time::min();
   return o;
 }
 

@@ -135,7 +135,7 @@ answer client_table::apply(turn& t, const close_client& c) {
 
 void client_table::end_client(turn& t, session_epoch epoch, client_change how,
                               const std::vector<std::uint64_t>* started) {
-  t.happened.emplace_back(client_changed{epoch, find(epoch)->instance, how, t.who.session(epoch)->runners});
+  t.happened.emplace_back(client_changed{epoch, find(epoch)->instance, how});
   end(t, epoch);
   t.state.end_session(t, {.epoch = epoch, .is_client = true, .started = started});
 }
@@ -198,8 +198,7 @@ void client_table::revoke(turn& t, const std::vector<session_epoch>& epochs) {
     auto& client = change(epoch);
     if (std::exchange(client.revoked, true)) continue;
     t.who.change(epoch)->active = false;
-    t.happened.emplace_back(
-        client_changed{epoch, client.instance, client_change::revoked, t.who.session(epoch)->runners});
+    t.happened.emplace_back(client_changed{epoch, client.instance, client_change::revoked});
   }
   for (const auto epoch : epochs) t.state.notify_activity(t, epoch, false);
 }
@@ -210,8 +209,8 @@ void client_table::refresh_activity(turn& t, std::vector<session_epoch> epochs) 
   for (const auto epoch : epochs) {
     auto& s = *t.who.change(epoch);
     s.active = !s.active;
-    t.happened.emplace_back(client_changed{epoch, find(epoch)->instance,
-                                           s.active ? client_change::activated : client_change::passivated, s.runners});
+    t.happened.emplace_back(
+        client_changed{epoch, find(epoch)->instance, s.active ? client_change::activated : client_change::passivated});
   }
   for (const auto epoch : epochs) t.state.notify_activity(t, epoch, t.who.session(epoch)->active);
 }

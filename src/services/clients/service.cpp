@@ -149,7 +149,6 @@ void client_service::on_happening(const machine::happening& h) {
   if (const auto* granted = get_if<machine::lock_granted>(&h)) return locks.on_granted(granted->holder);
   const auto* x = get_if<machine::client_changed>(&h);
   if (x == nullptr) return;
-  for (const auto& runner : x->runners) k.leadership.on_runner_withdrawn(runner);
   if (x->what == machine::client_change::opened) k.leadership.on_client_opened(x->epoch);
   if (x->has_ended()) k.leadership.on_client_ended(x->epoch);
   lists.on_changed(*x);

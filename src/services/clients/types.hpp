@@ -154,7 +154,6 @@ struct client_changed {
   session_epoch epoch;
   instance_id instance;
   client_change what{};
-  std::vector<std::string> runners{};
   bool has_ended() const { return what >= client_change::closed; }
 };
 

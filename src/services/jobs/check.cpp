@@ -50,7 +50,7 @@ result<void> check_config(const job_config& c, const limits& max) {
   if (const auto r = c.on_failure.empty() ? result<void>() : check_name("runner", c.on_failure); !r) return r;
   if (c.on_misfire > misfire_policy::fire_all || c.on_overlap > overlap_policy::cancel_running)
     return fail(errc::bad_argument, "the job's misfire or overlap policy is not one that this version supports");
-  if (c.catch_up < milliseconds(0) || c.catch_up > max.catch_up_max)
+  if (c.catch_up && (*c.catch_up < milliseconds(0) || *c.catch_up > max.catch_up_max))
     return fail(errc::bad_argument, fmt::format("the job's catch-up window for missed runs must be between 0 and {} ms",
                                                 max.catch_up_max.count()));
   if (c.jitter < milliseconds(0) || c.jitter > max.jitter_max)

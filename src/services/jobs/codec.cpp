@@ -106,6 +106,44 @@ machine::job_params::value_type get(Param::Reader r) {
   refuse("unknown parameter type");
 }
 
+void put(JobConfig::Builder b, const machine::job_config& v) {
+  b.setRunner(text(v.runner));
+  put(b.initSchedule(), v.when);
+  put_list(b.initParams(count(v.params)), v.params);
+  b.setOnMisfire(as_enum<Misfire>(v.on_misfire));
+  b.setOnOverlap(as_enum<Overlap>(v.on_overlap));
+  b.setRerunIfLost(v.rerun_if_lost);
+  b.setCatchUp(v.catch_up.value_or(machine::default_catch_up).count());
+  b.setExplicitHour(v.catch_up == machine::default_catch_up);
+  b.setJitter(v.jitter.count());
+  b.setRetries(v.retries);
+  b.setRetryPause(v.retry_pause.count());
+  if (!v.tags.empty()) put_map(b.initTags(count(v.tags)), v.tags);
+  b.setKeep(v.keep.count());
+  if (!v.after.empty()) b.setAfter(text(v.after));
+  if (!v.on_failure.empty()) b.setOnFailure(text(v.on_failure));
+}
+
+machine::job_config get(JobConfig::Reader r) {
+  machine::job_config v;
+  v.runner = get_name(r.getRunner());
+  v.when = get(r.getSchedule());
+  v.params = get_map<machine::job_params>(r.getParams(), [](Param::Reader p) { return get(p); });
+  get(r.getOnMisfire(), v.on_misfire);
+  get(r.getOnOverlap(), v.on_overlap);
+  v.rerun_if_lost = r.getRerunIfLost();
+  v.catch_up = get_duration(r.getCatchUp());
+  if (v.catch_up == machine::default_catch_up && !r.getExplicitHour()) v.catch_up.reset();
+  v.jitter = get_duration(r.getJitter());
+  v.retries = r.getRetries();
+  v.retry_pause = get_duration(r.getRetryPause());
+  v.tags = get_text_map(r.getTags());
+  v.keep = get_duration(r.getKeep());
+  v.after = get_name(r.getAfter());
+  v.on_failure = get_name(r.getOnFailure());
+  return v;
+}
+
 void put(JobOutput::Builder b, const machine::job_output_record& v) {
   b.setJob(text(v.job));
   b.setNumber(v.number);
@@ -133,6 +171,7 @@ void put(JobRun::Builder b, const machine::job_run_record& v) {
   b.setMessage(text(v.message));
   b.setByHand(v.by_hand);
   b.setFollows(v.follows);
+  b.setFollowsOnce(v.follows_once);
   b.setCancelled(v.cancelled);
   b.setCancelledExplicitly(v.cancelled_explicitly);
   b.setRetry(v.retry);
@@ -160,6 +199,7 @@ machine::job_run_record get(JobRun::Reader r) {
   v.message = get_text(r.getMessage());
   v.by_hand = r.getByHand();
   v.follows = r.getFollows();
+  v.follows_once = r.getFollowsOnce();
   v.cancelled = r.getCancelled();
   v.cancelled_explicitly = r.getCancelledExplicitly();
   v.retry = r.getRetry();

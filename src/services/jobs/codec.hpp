@@ -18,6 +18,8 @@ void put(Schedule::Builder, const calendar::schedule&);
 calendar::schedule get(Schedule::Reader);
 void put(Param::Builder, const machine::job_params::value_type&);
 machine::job_params::value_type get(Param::Reader);
+void put(JobConfig::Builder, const machine::job_config&);
+machine::job_config get(JobConfig::Reader);
 
 template <>
 struct stored_as<machine::job_record> : root<JobRecord> {};

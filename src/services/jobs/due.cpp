@@ -11,6 +11,19 @@ std::uint32_t cut(std::uint64_t n) {
   return static_cast<std::uint32_t>(std::min<std::uint64_t>(n, std::numeric_limits<std::uint32_t>::max()));
 }
 
+/// Returns how late a scheduled time of the job may start, or nullopt if there is no limit.
+std::optional<milliseconds> max_delay_of(const job_config& c) {
+  return c.on_misfire == misfire_policy::skip ? milliseconds(0) : catch_up_of(c);
+}
+
+/// Returns the time from which the delay of an owed run counts. For an older version, only the claim records it.
+wall_time due_since(const job_record& job, const job_run_record& owed) {
+  // A run that was returned for lack of a slot was not late until then.
+  const auto due = owed.what ? owed.scheduled : owed.not_before;
+  if (owed.by_hand) return due;
+  return owed.version == job.version ? due + delay_of(job) : std::max(due, owed.claimed);
+}
+
 class collector {
  public:
   collector(const job_record& j, const calendar::zone_rules& zone, session_epoch owner, const outlook& o,
@@ -58,7 +71,6 @@ class collector {
   }
 
   void add(wall_time at, std::uint64_t coalesced, std::optional<outcome> what, std::optional<wall_time> following) {
-    if (!what && !owner_) what = outcome::unavailable;
     next_ = following && *following > at ? following : std::nullopt;
     if (fires_.size() >= max_) return;
     fires_.push_back({.id = job_.id,
@@ -80,7 +92,9 @@ class collector {
   }
 
   void missed() {
-    const auto window = job_.config.catch_up - (now_ - latest_missed_);  // counted back from there
+    const auto unlimited = limits_.bug == planted_bug::dropped_job ? milliseconds(0) : now_ - *next_;
+    // The window is counted back from the latest missed time.
+    const auto window = catch_up_of(job_.config).value_or(unlimited) - (now_ - latest_missed_);
     const auto d = due(*next_, std::max(window, milliseconds(0)));
     if (d.count == 0 || window < milliseconds(0)) return add(*next_, d.count + d.older, outcome::skipped, d.following);
     switch (job_.config.on_misfire) {
@@ -144,7 +158,7 @@ std::optional<wall_time> first_time(const job_config& c, wall_time stamp, const 
   if (once == nullptr) return calendar::next_after(c.when, stamp, stamp, zone);
   const auto at = once->at.value_or(stamp);
   if (at > stamp) return at;
-  return stamp - at <= c.catch_up ? std::optional(stamp + milliseconds(1)) : std::nullopt;
+  return stamp - at <= c.catch_up.value_or(default_catch_up) ? std::optional(stamp + milliseconds(1)) : std::nullopt;
 }
 
 bool is_unsure(const job_record& job, const outlook& look) {
@@ -197,17 +211,49 @@ std::optional<fire_job> fire_delayed(const job_record& job, std::optional<wall_t
                   .offset = offset_of(job.config.when, d.following, *zone)};
 }
 
-// What was asked for by hand goes by no misfire policy; of an older version only the claim says when it was due.
+// The misfire policy applies only to scheduled times.
+std::optional<milliseconds> max_delay(const job_record& job, const job_run_record& run) {
+  if (!run.by_hand) return max_delay_of(job.config);
+  const auto limit = run.follows_once ? job.config.catch_up : catch_up_of(job.config);
+  return limit && !run.follows ? std::max(*limit, default_catch_up) : limit;
+}
+
+std::optional<wall_time> runner_deadline(const job_record& job) {
+  const auto limit = job.next && !job.paused ? max_delay_of(job.config) : std::nullopt;
+  return limit ? std::optional(*job.next + delay_of(job) + std::max(*limit, short_wait)) : std::nullopt;
+}
+
+std::optional<wall_time> runner_deadline(const job_record& job, const job_run_record& owed) {
+  const auto limit = lacks_runner(owed) ? max_delay(job, owed) : std::nullopt;
+  return limit ? std::optional(due_since(job, owed) + std::max(*limit, short_wait)) : std::nullopt;
+}
+
+std::optional<fire_job> fire_expired(const job_record& job, const outlook& o) {
+  const auto deadline = runner_deadline(job);
+  const auto* zone = rules_of(job.config.when, o.zones);
+  if (!deadline || *deadline >= o.now || zone == nullptr || zone->digest != job.rules) return std::nullopt;
+  const auto wait = *deadline - *job.next;
+  const auto until = o.now - wait - milliseconds(1);
+  const auto d = calendar::times_due(times_of(job), {.next = *job.next, .now = until, .catch_up = until - *job.next},
+                                     *job.next, *zone);
+  if (!d.newest) return std::nullopt;
+  // Only `unavailable` counts as a failure. It would be wrong while a later time may still run in this one's place, or
+  // if the deadline passed while the cluster was down.
+  const bool has_successor = d.following && *d.following + delay_of(job) <= o.now;
+  const bool was_watched = *d.newest + wait + misfire_tolerance >= std::min(o.now, o.settled);
+  return fire_job{.id = job.id,
+                  .version = job.version,
+                  .scheduled = *d.newest,
+                  .coalesced = cut(d.count),
+                  .owner = {},
+                  .what = was_watched && !has_successor ? outcome::unavailable : outcome::skipped,
+                  .next = d.following,
+                  .offset = offset_of(job.config.when, d.following, *zone)};
+}
+
 bool is_over(const job_record& job, const job_run_record& owed, wall_time now) {
-  constexpr milliseconds patience_by_hand{3'600'000};
-  if (!lacks_runner(owed)) return false;
-  // A run that was returned for lack of a slot was not late until then.
-  const auto due = owed.what ? owed.scheduled : owed.not_before;
-  if (owed.by_hand)
-    return now - due > (owed.follows ? std::max(job.config.catch_up, misfire_tolerance) : patience_by_hand);
-  const bool current = owed.version == job.version;
-  const auto late = now - (current ? due + delay_of(job) : std::max(due, owed.claimed));
-  return late > misfire_tolerance && (job.config.on_misfire == misfire_policy::skip || late > job.config.catch_up);
+  const auto limit = lacks_runner(owed) ? max_delay(job, owed) : std::nullopt;
+  return limit && now - due_since(job, owed) > std::max(*limit, misfire_tolerance);
 }
 
 std::optional<retimed_job> retimed(const job_record& job, wall_time now, const calendar::zone_set* zones) {

@@ -2,11 +2,15 @@
 
 #include <algorithm>
 #include <set>
+#include <string>
+#include <string_view>
 #include <utility>
+#include <vector>
 
 #include <fmt/format.h>
 
 #include "services/jobs/cancelled_runs.hpp"
+#include "services/jobs/due.hpp"
 #include "services/jobs/jobs.hpp"
 #include "services/jobs/placement.hpp"
 
@@ -81,6 +85,26 @@ void add_jobs_without_runner(const machine::machine& m, const swim::membership& 
                    });
 }
 
+std::string awaited_by(const machine::machine& m, const swim::membership& members, const machine::job_record& job) {
+  const auto& c = job.config;
+  if (machine::job_table::line_of(job).empty()) return "for its previous run";
+  if (!m.runnable(c.runner)) return fmt::format("for the runner '{}'", c.runner);
+  return has_tagged_runner(m, members, c) ? "for a node that can start it" : "for a runner with its tags";
+}
+
+void add_late_jobs(const machine::machine& m, const swim::membership& members, wall_time now, wire::conditions& all) {
+  const auto& jobs = jobs_in(m);
+  const auto late = jobs.waiting_since(now - machine::short_wait);
+  if (late.empty()) return;
+  auto [ids, described] = sample_of(late, jobs, [&](const auto& job) { return awaited_by(m, members, job); });
+  const auto subject = late.size() == 1 ? "a run has" : fmt::format("runs of {} jobs have", late.size());
+  all.push_back(wire::make_condition(
+      "job_late", fmt::format("{} waited for over a minute: {}", subject, wire::some_names(described, late.size())),
+      "start the runner, add slots, or cancel the previous run; remove a job that is no longer needed",
+      std::move(ids)));
+  all.back().count = late.size();
+}
+
 void add_jobs_without_parent(const machine::job_table& jobs, wire::conditions& all) {
   const auto count = jobs.orphans().size();
   if (count == 0) return;
@@ -134,6 +158,7 @@ void add_jobs_behind_hung_handlers(const machine::machine& m, wall_time now, wir
 
 void add_job_conditions(const machine::machine& m, const swim::membership& members, wall_time now,
                         wire::conditions& all) {
+  add_late_jobs(m, members, now, all);
   add_failed_jobs(jobs_in(m), all);
   add_jobs_behind_hung_handlers(m, now, all);
   add_jobs_without_runner(m, members, all);

@@ -52,6 +52,12 @@ std::optional<answer> job_table::may_not_follow(const turn& t, const schedule_jo
   return std::nullopt;
 }
 
+bool job_table::begins_with_one_time_job(std::string_view id) const {
+  const auto* job = find(id);
+  while (job != nullptr && !has_times(job->config)) job = find(job->config.after);
+  return job != nullptr && is_one_time(job->config);
+}
+
 void job_table::on_success(turn& t, const std::string& id) {
   for (const auto follower : followers_of(id)) {
     const auto it = jobs_.find(follower);
@@ -70,6 +76,10 @@ void job_table::on_success(turn& t, const std::string& id) {
       run_unscheduled(t, it, f);
     else
       change(it, [&](job_record& j) { pass_over(t, j, run_of(f, t.stamp), skipped); });
+    if (t.level >= level_with::late_jobs && begins_with_one_time_job(id))
+      change(it, [&](job_record& j) {
+        for (auto& run : j.owed) run.follows_once |= run.follows && run.scheduled == f.scheduled;
+      });
   }
 }
 

@@ -6,6 +6,7 @@
 
 #include "machine/check.hpp"
 #include "machine/machine.hpp"
+#include "services/jobs/due.hpp"
 #include "services/jobs/jobs.hpp"
 #include "services/jobs/placement.hpp"
 
@@ -142,7 +143,9 @@ answer job_table::fire(turn& t, const fire_job& f, const registry& who) {
   // Ahead of its time it is claimed only where nothing of its job is under way: what that means for it is known later.
   const bool may_be_ahead = t.level >= level_with::job_claims && !f.what && job.running.empty();
   const auto latest = due_until(job, t) + (may_be_ahead ? t.max.claim_ahead : milliseconds(0));
-  if (again ? !may_begin(job, *owed) : job.paused)
+  // A new leader may have proposed this before it had applied the claim of the earlier run.
+  const bool is_deferred = t.level >= level_with::late_jobs && defers_on_overlap(job.config) && !job.running.empty();
+  if (again ? !may_begin(job, *owed) : job.paused || is_deferred)
     return refuse(
         errc::held,
         fmt::format("a new run cannot start, because the job '{}' is paused or its previous run has not finished",
@@ -181,6 +184,7 @@ answer job_table::start(turn& t, map::iterator it, const fire_job& f, const regi
   if (owed) {
     run.retry = before->retry;
     run.follows = before->follows;
+    run.follows_once = before->follows_once;
   }
   const bool is_given_up = owed && run.what && lacks_runner(*before);
   if (!run.what && job.config.on_overlap == overlap_policy::skip && !job.running.empty()) {
@@ -370,7 +374,9 @@ void job_table::end_run(turn& t, map::iterator it, job_run_record run) {
         run.what == outcome::unavailable || retried || (run.what == outcome::lost && job.config.rerun_if_lost);
     if (run.what == outcome::success && t.level >= level_with::job_outcomes) job.succeeded = t.stamp;
     if (run.cancelled || run.what == outcome::success || run.what == outcome::aborted) return;
-    if (!wanted || run.attempt >= t.max.attempts || job.owed.size() >= t.max.running_per_job)
+    const bool keeps_waiting =
+        t.level >= level_with::late_jobs && run.what == outcome::unavailable && !max_delay(job, run);
+    if (!wanted || (run.attempt >= t.max.attempts && !keeps_waiting) || job.owed.size() >= t.max.running_per_job)
       return on_failure(t, job, run);
     auto again = run;
     if (retried) {

@@ -103,21 +103,22 @@ struct Param $C.custom {
   }
 }
 
-struct JobConfig {
-  runner @0 :Text $C.name;
-  schedule @1 :Schedule $C.member("when");
+struct JobConfig $C.custom {
+  runner @0 :Text;
+  schedule @1 :Schedule;
   params @2 :List(Param);
   onMisfire @3 :Misfire;
   onOverlap @4 :Overlap;
   rerunIfLost @5 :Bool;
-  catchUp @6 :Int64;
+  catchUp @6 :Int64;  # One hour stands for the default, unless explicitHour is set.
   jitter @7 :Int64;
   retries @8 :UInt32;
   retryPause @9 :Int64 = 30000;
-  tags @10 :List(Pair) $C.omitEmpty;  # that a node needs
+  tags @10 :List(Pair);  # that a node needs
   keep @11 :Int64 = 604800000;
-  after @12 :Text $C.name $C.omitEmpty;  # the job whose success it follows
-  onFailure @13 :Text $C.name $C.omitEmpty;  # a runner
+  after @12 :Text;  # the job whose success it follows
+  onFailure @13 :Text;  # a runner
+  explicitHour @14 :Bool $C.since("late_jobs");  # Below that level, every node ignores this when it applies a command.
 }
 
 struct FireJob {
@@ -236,6 +237,7 @@ struct JobRun $C.custom {  # H, job, run number: one line of a job's history
   follows @24 :Bool;  # beside byHand: it comes after the success of another job
   instance @25 :Text;
   cancelledExplicitly @26 :Bool;
+  followsOnce @27 :Bool;
 }
 
 struct JobOutput $C.custom {  # O, job, run number: what the newest runs printed

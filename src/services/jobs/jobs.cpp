@@ -32,6 +32,7 @@ void job_table::link(map::const_iterator it) {
   if (job.next && !job.paused) by_next_.emplace(*job.next + delay_of(job), id);
   if (job.owner) by_owner_.emplace(job.owner, job.config.runner, id);
   if (const auto from = owners_ ? std::nullopt : ready_from(job)) lines_.add(line_of(job), *from, id);
+  if (const auto deadline = first_deadline(job)) deadlines_.add(line_of(job), *deadline, id);
   if (const auto from = owed_from(job)) with_owed_.emplace(*from, id);
   if (is_troubled(job)) troubled_.insert(id);
   if (!job.config.after.empty()) followers_.emplace(job.config.after, id);
@@ -47,6 +48,7 @@ void job_table::unlink(map::const_iterator it) {
   if (job.next && !job.paused) by_next_.erase({*job.next + delay_of(job), id});
   if (job.owner) by_owner_.erase({job.owner, job.config.runner, id});
   if (const auto from = owners_ ? std::nullopt : ready_from(job)) lines_.remove(line_of(job), *from, id);
+  if (const auto deadline = first_deadline(job)) deadlines_.remove(line_of(job), *deadline, id);
   if (const auto from = owed_from(job)) with_owed_.erase({*from, id});
   if (is_troubled(job)) troubled_.erase(id);
   if (!job.config.after.empty()) followers_.erase({job.config.after, id});

@@ -89,6 +89,13 @@ class job_table final : public service_state {
   /// Jobs with something to begin. Those that need no node for it, as their run before goes on, stand in line "".
   const job_lines& lines() const { return lines_; }
   static std::string line_of(const job_record&);
+  /// Returns the runner of the jobs in a line other than "".
+  static std::string_view runner_of(std::string_view line) { return line.substr(0, line.find('\0')); }
+  /// The same lines, ordered by the time after which a job gives up a run if no node has its runner. Jobs that wait
+  /// without a limit are absent, so that they cost the leader nothing.
+  const job_lines& deadlines() const { return deadlines_; }
+  /// Returns the jobs with a run that was due at `since` or earlier, and has not started.
+  std::vector<std::string_view> waiting_since(wall_time since) const;
   /// Since when it may begin something, which is its place in its line; nullopt = only after something else has
   /// happened.
   std::optional<wall_time> ready_from(const job_record&) const;
@@ -140,6 +147,8 @@ class job_table final : public service_state {
     return t.level >= level_with::owed_runs && !f.what && !f.owner;
   }
   std::optional<wall_time> owed_from(const job_record&) const;
+  std::optional<wall_time> first_deadline(const job_record&) const;
+  void reconcile_explicit_hour(const turn&, schedule_job&);
   static bool is_troubled(const job_record&);
   static answer none(const std::string& id);
   static bool is_claimed(const job_record&, wall_time);
@@ -178,6 +187,7 @@ class job_table final : public service_state {
   static void erase_runs(turn&, run_key key, std::string_view job, std::uint64_t first, std::uint64_t end);
   // ---- job_outcomes.cpp ----
   std::vector<std::string_view> followers_of(std::string_view id) const;
+  bool begins_with_one_time_job(std::string_view id) const;
   std::optional<answer> may_not_follow(const turn&, const schedule_job&) const;
   void on_success(turn&, const std::string& id);
   bool make_room_for_report(turn&, const std::string& prefix);
@@ -210,6 +220,7 @@ class job_table final : public service_state {
   std::map<session_epoch, run_count> runs_;                                        // how many of them
   bool owners_ = true;                                                             // jobs have some: before level 4
   job_lines lines_;                                                                // else
+  job_lines deadlines_;
   dirty_keys<std::string> changed_;
 };
 

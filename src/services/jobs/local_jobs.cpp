@@ -52,8 +52,6 @@ void local_jobs::begin() {
 machine::outlook local_jobs::look() const {
   machine::outlook o(std::max(ctx_.now.wall, state_.globals().last_stamp));
   o.zones = ctx_.zones.get();
-  // The host registers its runners by and by.
-  if (ctx_.now.steady < began_ + ctx_.opt->runner_patience) o.given_up = wall_time::min();
   return o;
 }
 
@@ -170,9 +168,17 @@ void local_jobs::abort_run(std::uint64_t fence) {
 
 void local_jobs::close() {
   if (std::exchange(closed_, true)) return;
-  for (const auto& [id, j] : jobs_in(state_).all())
-    if (!j.paused) resting_.insert(id);
-  for (const auto& id : resting_) apply(machine::order_job{id, machine::job_order::pause});
+  for (const auto& [id, j] : jobs_in(state_).all()) rest(id);
+}
+
+void local_jobs::rest(const std::string& id) {
+  const auto& job = jobs_in(state_).all().at(id);
+  if (is_one_time(job.config)) {
+    if (resting_.erase(id) != 0) apply(machine::order_job{id, machine::job_order::resume});
+  } else if (!job.paused) {
+    apply(machine::order_job{id, machine::job_order::pause});
+    resting_.insert(id);
+  }
 }
 
 void local_jobs::open() {
@@ -205,12 +211,8 @@ void local_jobs::add(call_id id, machine::schedule_job job) {
   begin();
   follow_clock();
   const auto name = job.id;
-  const bool fresh = !has(name);
   const auto a = apply(std::move(job)).result;
-  if (closed_ && a.ok() && fresh) {
-    apply(machine::order_job{name, machine::job_order::pause});
-    resting_.insert(name);
-  }
+  if (closed_ && a.ok()) rest(name);
   wire::job_added out{name, a.value, a.value2 != 0, {}, {}};
   if (const auto j = jobs_in(state_).all().find(name); j != jobs_in(state_).all().end()) {
     out.next = j->second.next;
@@ -228,11 +230,12 @@ void local_jobs::order(call_id id, const std::string& job, machine::job_order wh
     return ctx_.refuse(id, errc::passive,
                        "this node is passive, so it runs no jobs: activate it, or run the job later");
   // While the node takes no work, an order only decides whether the job stays paused once it takes work again.
-  if (closed_ && what == machine::job_order::resume) {
+  const bool rests = closed_ && !is_one_time(jobs_in(state_).all().at(job).config);
+  if (rests && what == machine::job_order::resume) {
     const bool fresh = jobs_in(state_).all().at(job).paused && resting_.insert(job).second;
     return ctx_.reply(id, wire::job_ordered{fresh ? 1u : 0u});
   }
-  if (closed_ && what == machine::job_order::pause) return ctx_.reply(id, wire::job_ordered{resting_.erase(job)});
+  if (rests && what == machine::job_order::pause) return ctx_.reply(id, wire::job_ordered{resting_.erase(job)});
   const auto a = apply(machine::order_job{job, what}).result;
   answer(id, a, wire::job_ordered{a.value});
 }

@@ -21,7 +21,7 @@ namespace coterie::engine {
 
 class local_jobs {
  public:
-  explicit local_jobs(context& c) : ctx_(c), began_(c.now.steady) {}
+  explicit local_jobs(context& c) : ctx_(c) {}
 
   void add(call_id, machine::schedule_job);
   bool has(std::string_view id) const { return jobs_in(state_).all().contains(id); }
@@ -39,7 +39,7 @@ class local_jobs {
   /// False: the run is none of these jobs'.
   bool finish(call_id, const machine::finish_run&);
 
-  /// The node takes no work: nothing begins, and times that come are passed over.
+  /// The node takes no work, so nothing begins. Recurring jobs skip their times, and one-time jobs wait.
   void close();
   void open();
   void ask_to_stop();
@@ -65,6 +65,8 @@ class local_jobs {
   void abort_run(std::uint64_t fence);
   machine::outlook look() const;
   void follow_clock();
+  /// While the node takes no work, pauses the job if it is recurring, and ends that pause if it no longer is.
+  void rest(const std::string& id);
   machine::applied apply(machine::command_body, bool of_session = false);
   void answer(call_id, const machine::answer&, wire::response);
   void on_claimed(const machine::run_claimed&);
@@ -72,7 +74,6 @@ class local_jobs {
   wire::job_info described(const machine::job_record&) const;
 
   context& ctx_;
-  const instant began_;
   machine::machine state_{limits()};
   static machine::limits limits();
   log_index last_;

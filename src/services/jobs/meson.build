@@ -12,6 +12,7 @@ sources += files(
   'job_restore.cpp',
   'job_runs.cpp',
   'job_times.cpp',
+  'job_waits.cpp',
   'jobs.cpp',
   'local_jobs.cpp',
   'placement.cpp',

@@ -188,6 +188,7 @@ void placement::add_to(std::vector<command_body>& out, std::size_t max) {
   std::vector<next> lines;
   for (const auto& [from, name] : jobs_.lines().heads()) {
     if (from > until) break;
+    if (!name.empty() && !who_.with_runner().contains(job_table::runner_of(name))) continue;
     const auto& line = jobs_.lines().of(name);
     lines.push_back({line.begin(), &line, name});
     if (look_.waiting != nullptr)
@@ -210,20 +211,21 @@ void placement::add_to(std::vector<command_body>& out, std::size_t max) {
     else
       waiting_.erase(std::string(x.name));
   }
+  give_up_expired();
 }
 
 // Its run before goes on, and it has one at a time: what that means for this time needs no node.
 void placement::go_on(const job_record& job) {
   if (is_unsure(job, look_) || makes_up(job, look_)) return;
-  for (auto& f : fires_due(job, session_epoch(1), look_, std::min(max_ - out_->size(), due_limit(limits_)), limits_)) {
-    f.owner = {};
+  if (defers_on_overlap(job.config)) return;
+  for (auto& f : fires_due(job, {}, look_, std::min(max_ - out_->size(), due_limit(limits_)), limits_))
     add(std::move(f));
-  }
 }
 
 bool placement::serve(const job_record& job, const group& g) {
-  if (!g.offered) return pass_over(job, g);
-  if (g.heard.empty()) return false;  // they are silent: they renew, or their sessions end
+  // Without a runner, the times that were waiting for a slot count as missed.
+  if (!g.offered) waiting_.erase(job_table::line_of(job));
+  if (g.heard.empty()) return false;  // The line waits for a runner, or for a silent one to renew its session.
   const auto before = out_->size();
   bool served = begin_again(job, g);
   if (served && (!is_one_by_one(job.config) || out_->size() == before)) served = begin_due(job, g);
@@ -288,22 +290,21 @@ bool placement::begin_due(const job_record& job, const group& g) {
   return true;
 }
 
-// Times at which no node has the runner, and for which it was waited long enough.
-bool placement::pass_over(const job_record& job, const group& g) {
-  auto past = g.look;
-  past.now = std::min(look_.now, look_.given_up_for(job.config.runner));
-  // Times that were waiting for a slot when their runner left get its whole grace period, however old they are.
-  if (const auto line = waiting_.find(job_table::line_of(job)); line != waiting_.end() && past.now < look_.now) {
-    line->second = look_.now;  // They now count as missed.
-    return false;
+// Records the runs that have waited for a missing runner for as long as their jobs allow.
+void placement::give_up_expired() {
+  for (const auto& [first, name] : jobs_.deadlines().heads()) {
+    if (first >= look_.now || full()) return;
+    const auto& line = jobs_.deadlines().of(name);
+    if (name.empty() || group_of(name, jobs_.find(line.begin()->second)->config).offered) continue;
+    for (auto it = line.begin(); it != line.end() && it->first < look_.now && !full(); ++it) {
+      const auto& job = *jobs_.find(it->second);
+      for (const auto& run : job.owed)
+        if (const auto deadline = runner_deadline(job, run);
+            deadline && *deadline < look_.now && jobs_.may_begin(job, run) && !full())
+          add(next_attempt(run, {}));
+      if (auto f = fire_expired(job, look_); f && !full()) add(std::move(*f));
+    }
   }
-  for (const auto& run : job.owed)
-    if (run.follows && !full() && jobs_.may_begin(job, run) && past.now > run.scheduled && is_over(job, run, past.now))
-      add(next_attempt(run, {}));
-  if (job.next && !job.paused && *job.next + delay_of(job) <= past.now)
-    for (auto& f : fires_due(job, {}, past, std::min(max_ - out_->size(), due_limit(limits_)), limits_))
-      add(std::move(f));
-  return true;
 }
 
 }  // namespace coterie::machine

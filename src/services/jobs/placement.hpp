@@ -80,8 +80,8 @@ class placement {
   bool serve(const job_record&, const group&);
   bool begin_again(const job_record&, const group&);
   bool begin_due(const job_record&, const group&);
-  bool pass_over(const job_record&, const group&);
   void go_on(const job_record&);
+  void give_up_expired();
 
   bool full() const { return out_->size() >= max_; }
   void add(fire_job f) { out_->emplace_back(std::move(f)); }

@@ -22,15 +22,6 @@ void skip_surplus(schedule_job& job, const job_record& old, const limits& max) {
     if (waits(f) && surplus > 0) f.what = outcome::skipped, --surplus;
 }
 
-/// What the old version owes waits for a node that can run it, but for times up to `given_up`.
-void leave_to_others(schedule_job& job, const job_record& old, wall_time given_up, const limits& max) {
-  for (auto& f : job.due) {
-    f.owner = {};
-    if (!f.what && f.scheduled + delay_of(old) <= given_up) f.what = outcome::unavailable;
-  }
-  skip_surplus(job, old, max);
-}
-
 }  // namespace
 
 void fit_to_limits(finish_run& end, const limits& max) {
@@ -77,9 +68,8 @@ void job_table::prepare(const machine& m, command& c, const outlook& look) const
     job->retimed = retimed_job{old->id, old->version, old->next, old->next, old->offset, old->rules};
   }
   if (by_our_rules) old = &*by_our_rules;
-  const auto& runner = old->config.runner;
-  job->due = fires_due(*old, session_epoch(1), look, due_limit(max), max);
-  leave_to_others(*job, *old, m.who().returns(runner) ? wall_time::min() : look.given_up_for(runner), max);
+  // The times that the old version owes get no owner, so they wait for a node that can run them.
+  job->due = fires_due(*old, {}, look, due_limit(max), max);
   if (auto f = fire_delayed(*old, job->due.empty() ? old->next : job->due.back().next, look))
     job->due.push_back(std::move(*f));
   skip_surplus(*job, *old, max);

@@ -107,8 +107,6 @@ void job_service::on_applied(const applied_command& a) {
   const bool may_free_slot =
       holds_alternative<machine::register_runner>(a.body) || holds_alternative<machine::set_places>(a.body);
   if (may_free_slot || holds_alternative<machine::order_job>(a.body)) k.leadership.wake_duties();
-  if (const auto* x = get_if<machine::unregister_runner>(&a.body); x != nullptr && !x->runner.empty())
-    k.leadership.on_runner_withdrawn(x->runner);
 }
 
 void job_service::on_happening(const machine::happening& h) {

@@ -15,7 +15,10 @@ answer job_table::execute(turn& t, command_body& body) {
                         return result;
                       },
                       [&](const set_places& c) { return t.who.give_places(t, c.places, c.apart, c.hung); },
-                      [&](const schedule_job& c) { return schedule(t, c, t.who); },
+                      [&](schedule_job& c) {
+                        reconcile_explicit_hour(t, c);
+                        return schedule(t, c, t.who);
+                      },
                       [&](const unschedule_job& c) { return unschedule(t, c); },
                       [&](const order_job& c) { return order(t, c, t.who); },
                       [&](const assign_job& c) { return assign(t, c, t.who); },
@@ -122,14 +125,16 @@ void add_fields(digest_builder& d, const job_config& c) {
     d.add(list.size());
     for (const auto& p : list) d.add(p);
   }
-  d.add(c.on_misfire, c.catch_up, c.on_overlap, c.rerun_if_lost, c.jitter, c.retries, c.retry_pause, c.keep, c.after,
-        c.on_failure);
+  d.add(c.on_misfire, c.catch_up.value_or(default_catch_up), c.on_overlap, c.rerun_if_lost, c.jitter, c.retries,
+        c.retry_pause, c.keep, c.after, c.on_failure);
   for (const auto& [key, value] : c.tags) d.add(key, value);
+  if (c.catch_up == default_catch_up) d.add('h');
 }
 
 void add_fields(digest_builder& d, const job_run_record& r) {
   d.add(r.job, r.number, r.version, r.scheduled, r.attempt, r.coalesced, r.fence, r.session, r.node, r.claimed);
   d.add(r.started, r.took, r.what, r.message, r.by_hand, r.cancelled, r.retry, r.not_before, r.apart, r.follows);
+  if (r.follows_once) d.add('o');
   if (!r.instance.empty()) d.add(r.instance);
   if (r.cancelled_explicitly) d.add('x');
 }

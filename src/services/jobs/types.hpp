@@ -30,12 +30,16 @@ using job_param = std::variant<std::int64_t, double, bool, std::string>;
 
 using job_params = std::map<std::string, std::variant<job_param, std::vector<job_param>>>;
 
+/// The catch_up of a recurring job that sets none. A one-time job that sets none may also be this overdue when it is
+/// created.
+inline constexpr milliseconds default_catch_up{3'600'000};
+
 struct job_config {
   std::string runner;
   calendar::schedule when;
   job_params params;
   misfire_policy on_misfire = misfire_policy::fire_once;
-  milliseconds catch_up{3'600'000};
+  std::optional<milliseconds> catch_up{};  ///< If this is empty, catch_up_of() has the default.
   overlap_policy on_overlap = overlap_policy::skip;
   bool rerun_if_lost = false;
   milliseconds jitter{0};            ///< the most that delay_of() may be
@@ -53,6 +57,17 @@ struct job_config {
 bool has_times(const job_config&);
 /// Returns true if the job runs once, as soon as it is scheduled.
 bool is_immediate(const job_config&);
+
+inline bool is_one_time(const job_config& c) { return std::holds_alternative<calendar::once_schedule>(c.when); }
+
+/// Returns true if the job's time stays due while an earlier run is active. It is not skipped, because no later time
+/// would replace it.
+inline bool defers_on_overlap(const job_config& c) { return is_one_time(c) && c.on_overlap == overlap_policy::skip; }
+
+/// Returns how late a missed run of the job may start, or nullopt if there is no limit.
+inline std::optional<milliseconds> catch_up_of(const job_config& c) {
+  return c.catch_up || is_one_time(c) ? c.catch_up : default_catch_up;
+}
 
 /// Returns the feature level that these options need.
 feature_level level_of(const job_config&);
@@ -255,6 +270,8 @@ struct job_run_record {
   bool follows = false;      ///< beside by_hand: nobody asked for it, but the job that it runs after had a success
   std::string instance{};    ///< From level 6 on, this is APPLICATION/INSTANCE if a client session has the run.
   bool cancelled_explicitly = false;  ///< From level 7 on, this is set if job_order::cancel has asked it to stop.
+  /// From level 10 on, this is set with `follows` if the chain of `after` begins with a one-time job.
+  bool follows_once = false;
 
   static constexpr std::string_view key_classes = "H";
   bytes storage_key() const { return history_key(job, number); }

@@ -110,21 +110,55 @@ TEST_CASE("what a node sent to an earlier leader does not show a later one that 
   REQUIRE(w.runs_once());
 }
 
-TEST_CASE("a job waits a minute for the hosts that begin, and for nobody later") {
+TEST_CASE("a one-time job outlasts an outage and a missing runner, and every node warns of it meanwhile") {
   outage_world w;
   w.once(1s);
   for (std::size_t i = 0; i < 3; ++i) w.kill(i);
-  w.run(5s);
+  w.pass(2h);
   for (std::size_t i = 0; i < 3; ++i) w.restart(i);
   REQUIRE(w.run_until_active());
-  const auto outcome = [&] { return jobs_in(*w[*w.leader()].look().machine).all().at("j").last_outcome; };
-  w.run(55s);
-  REQUIRE(!outcome());
+  w.run(65s);
+  const auto warning = [&](std::size_t i) {
+    for (const auto& c : expect<wire::status_info>(w.ask(i, wire::get_status{})).conditions)
+      if (c.is("job_late")) return c.summary;
+    return std::string();
+  };
+  for (std::size_t i = 0; i < 3; ++i)
+    CHECK(warning(i) == "a run has waited for over a minute: j (for the runner 'backup')");
+  w.runners.push_back(w.runner(1));
+  REQUIRE(w.runs_once());
+  CHECK(warning(0).empty());
+}
+
+TEST_CASE("a local one-time job waits while its node is passive") {
+  job_world w;
+  const auto runner = w.runner();
+  wire::add_job add{.job = {}, .local = true};
+  add.job.id = "j";
+  add.job.config = {.runner = "backup", .when = calendar::once_schedule{w.now().wall + 5s}, .params = {}};
+  const bool is_added_first = GENERATE(true, false);
+  if (is_added_first) expect<wire::job_added>(w.ask(0, add));
+  expect<wire::done>(w.ask(0, wire::passivate_node{}));
+  if (!is_added_first) expect<wire::job_added>(w.ask(0, add));
   w.run(10s);
-  REQUIRE(outcome() == machine::outcome::unavailable);
-  w.schedule("k", 1s, "nobody's");
-  w.run(1200ms);
-  REQUIRE(jobs_in(*w[*w.leader()].look().machine).all().at("k").last_outcome == machine::outcome::unavailable);
+  CHECK(w.runs(runner).empty());
+  expect<wire::done>(w.ask(0, wire::activate_node{}));
+  CHECK(w.first_run(runner).local);
+}
+
+TEST_CASE("catch_up is stored as it was given, also if it is unset or one hour") {
+  job_world w;
+  REQUIRE(w.run_until([&] { return w[0].look().machine->globals().level == newest_level; }));
+  wire::add_job add;
+  add.job.id = "j";
+  add.job.config = {.runner = "backup", .when = calendar::once_schedule{w.now().wall + 1h}, .params = {}};
+  if (const auto given = GENERATE(-1min, 0min, 60min); given >= 0min) add.job.config.catch_up = given;
+  expect<wire::job_added>(w.ask(0, add));
+  w.run(2s);
+  w.kill(0);
+  w.restart(0);
+  REQUIRE(w.run_until_active());
+  CHECK((w.job().config == add.job.config));
 }
 
 TEST_CASE("a job that falls due while its only host restarts in order waits for it") {

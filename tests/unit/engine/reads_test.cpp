@@ -84,12 +84,12 @@ TEST_CASE("a job without an id is given one") {
 }
 
 TEST_CASE("a history is told newest first, with where each run was, and no more than asked for") {
-  engine::options o;
-  o.runner_patience = 0s;
-  nodes w(1, o);
+  nodes w(1);
   REQUIRE(w.run_until_active());
-  REQUIRE(is<wire::job_added>(w.ask(0, job("j", "backup", 1s))));
-  w.run(4s);  // without a runner each is recorded as unavailable
+  auto impatient = job("j", "backup", 5s);
+  impatient.job.config.on_misfire = machine::misfire_policy::skip;
+  REQUIRE(is<wire::job_added>(w.ask(0, impatient)));
+  w.run(77s);  // Without a runner, each time is recorded as skipped after a minute.
   const auto runner = w.call(0, wire::add_runner{"backup"});
   REQUIRE(w.run_until([&] { return is<wire::run_job>(w.answers(runner).list.back()); }));
   machine::finish_run f;
@@ -101,7 +101,7 @@ TEST_CASE("a history is told newest first, with where each run was, and no more 
   REQUIRE(all.front().node == "a");
   REQUIRE(all.front().run.what == machine::outcome::success);
   REQUIRE(all.back().node.empty());
-  REQUIRE(all.back().run.what == machine::outcome::unavailable);
+  REQUIRE(all.back().run.what == machine::outcome::skipped);
   REQUIRE(std::ranges::is_sorted(all, std::greater{}, [](const auto& r) { return r.run.number; }));
   REQUIRE(expect<wire::run_list>(w.ask(0, wire::job_history{"j", 2})).runs.size() == 2);
   REQUIRE(expect<wire::run_list>(w.ask(0, wire::job_history{"j", 0})).runs.size() == 1);
@@ -141,11 +141,10 @@ TEST_CASE("a long session TTL does not make stale reads older") {
 }
 
 TEST_CASE("a stale read needs no quorum and says how old it may be") {
-  engine::options o;
-  o.runner_patience = 0s;
-  nodes w(3, o);
+  nodes w(3);
   REQUIRE(w.run_until_active());
   expect<wire::lock_granted>(w.ask(0, wire::acquire_lock{"l", "mine", {}}));
+  w.call(0, wire::add_runner{"backup"});
   REQUIRE(is<wire::job_added>(w.ask(0, job("j", "backup", 1s))));
   w.run(4s);
   const auto leader = *w.leader(), cut = (leader + 1) % 3;

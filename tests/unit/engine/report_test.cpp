@@ -354,9 +354,7 @@ TEST_CASE("what happens to locks, journals and sessions is told to who follows")
 }
 
 TEST_CASE("what happens to jobs is told to who follows") {
-  engine::options o;
-  o.runner_patience = 0s;
-  report_world w(1, o);
+  report_world w(1);
   REQUIRE(w.run_until_active());
   const auto news = w.call(0, wire::follow_events{});
   const auto runner = w.call(0, wire::add_runner{"backup"});
@@ -384,9 +382,8 @@ TEST_CASE("what happens to jobs is told to who follows") {
   REQUIRE(e.fields.at("took_ms") == "20");
   REQUIRE(e.fields.at("node") == "a");
   REQUIRE(e.fields.at("message") == "all fine");
-  // Nobody runs it any more.
-  w.cancel(0, runner);
-  REQUIRE(w.run_until([&] { return w.last(news, "job.finished").fields.at("outcome") == "unavailable"; }));
+  // The next run does not end, so the one after it is skipped.
+  REQUIRE(w.run_until([&] { return w.last(news, "job.finished").fields.at("outcome") == "skipped"; }));
   REQUIRE(w.last(news, "job.finished").fields.at("node").empty());
   REQUIRE(!w.last(news, "job.finished").fields.contains("took_ms"));
   w.ask(0, wire::remove_job{"nightly"});

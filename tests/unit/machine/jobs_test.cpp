@@ -180,8 +180,7 @@ TEST_CASE("a passive node's claim is void: no run starts on a passive node") {
   for (const auto& b : due) CHECK_FALSE(w.duty(b).ok());
   CHECK(w.job("j").running.empty());
   w.do_duties();
-  REQUIRE(w.history().size() == 1);
-  CHECK(w.history()[0].what == outcome::unavailable);
+  CHECK(w.history().empty());
 }
 
 TEST_CASE("finish: once, by the session that was claimed, message cut at 255 bytes") {
@@ -205,24 +204,6 @@ TEST_CASE("finish: once, by the session that was claimed, message cut at 255 byt
   CHECK(w.history()[0].took == 5ms);
   CHECK(w.job("j").last_outcome == outcome::success);
   CHECK(w.job("j").running.empty());
-}
-
-TEST_CASE("no runner: unavailable is recorded once a fire, nothing is replayed when one appears") {
-  job_world w;
-  w.duty(add("j", every(10s)));
-  for (int i = 0; i < 3; ++i) {
-    w.pass(10s);
-    w.do_duties();
-  }
-  REQUIRE(w.history().size() == 3);
-  for (const auto& run : w.history()) CHECK(run.what == outcome::unavailable);
-  CHECK(w.job("j").last_outcome == outcome::unavailable);
-  w.open_with_runner(1);
-  w.do_duties();
-  CHECK(w.history().size() == 3);
-  w.pass(10s);
-  w.do_duties();
-  CHECK(w.job("j").running.size() == 1);
 }
 
 TEST_CASE("an outage: nothing is claimed for a session before it renews") {
@@ -255,11 +236,7 @@ TEST_CASE("an outage: a due time waits for a host that is about to register its 
   w.duty(add("j", every(10s)));
   w.pass(15s);
   outlook o(w.now);
-  o.given_up = w.now - 6s;
   CHECK(w.duties(o, 10).empty());
-  o.given_up = w.now - 5s;
-  REQUIRE(w.duties(o, 10).size() == 1);
-  CHECK(get<fire_job>(w.duties(o, 10)[0]).what == outcome::unavailable);
   const auto a = w.open_with_runner(1);
   const auto due = w.duties(o, 10);
   REQUIRE(due.size() == 1);
@@ -268,30 +245,6 @@ TEST_CASE("an outage: a due time waits for a host that is about to register its 
   const std::map<session_epoch, instant> nobody;
   o.heard = &nobody;
   CHECK(w.duties(o, 10).empty());
-}
-
-TEST_CASE("an outage: of the times without a runner only those are given up that waited long enough") {
-  job_world w;
-  w.duty(add("j", every(10s)));
-  w.pass(65s);
-  outlook o(w.now);
-  o.given_up = w.now - 30s;
-  const auto due = w.duties(o, 10);
-  const bool replaced = GENERATE(false, true);
-  if (replaced) {
-    command replace{{}, {}, {}, {}, add("j", every(1h), true)};
-    w.m.prepare(replace, o);
-    REQUIRE(w.m.apply(++w.index, w.term, replace).result.value == 2);
-    REQUIRE(w.job("j").owed.size() == 1);
-    CHECK(w.job("j").owed[0].scheduled == w.now - 5s);
-    return;
-  }
-  REQUIRE(due.size() == 1);
-  w.duty(due[0]);
-  REQUIRE(w.history().size() == 1);
-  CHECK(w.history()[0].what == outcome::unavailable);
-  CHECK(w.history()[0].scheduled == w.now - 35s);
-  CHECK(w.job("j").next == w.now - 25s);
 }
 
 TEST_CASE("a node that is avoided gets no runs") {
@@ -307,7 +260,6 @@ TEST_CASE("a node that is avoided gets no runs") {
     for (const auto& d : due) w.duty(d);
     return due.size();
   };
-  o.given_up = wall_time::min();
   CHECK(turn() == 0);
   const auto b = w.open_with_runner(2);
   CHECK(turn() == 1);
@@ -648,7 +600,6 @@ TEST_CASE("replace: what the old version owes waits for a node that can run it")
   const std::map<session_epoch, instant> nobody;
   outlook o(w.now);
   o.heard = &nobody;
-  o.given_up = wall_time::min();
   command replace{{}, {}, {}, {}, add("j", every(1h), true)};
   w.m.prepare(replace, o);
   REQUIRE(w.m.apply(++w.index, w.term, replace).result.value == 2);
@@ -677,7 +628,6 @@ TEST_CASE("replace: of more times than can wait for a node the rest is recorded"
   w.duty(add("j", config));
   w.pass(55s);
   outlook o(w.now);
-  o.given_up = wall_time::min();
   command replace{{}, {}, {}, {}, add("j", every(1h), true)};
   w.m.prepare(replace, o);
   REQUIRE(w.m.apply(++w.index, w.term, replace).result.value == 2);

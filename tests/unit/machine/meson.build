@@ -3,6 +3,7 @@ sources = files(
   'clients_test.cpp',
   'jobs_test.cpp',
   'journals_test.cpp',
+  'late_jobs_test.cpp',
   'locks_test.cpp',
   'misfire_test.cpp',
   'orders_test.cpp',

@@ -24,8 +24,8 @@ job_record job_of(calendar::schedule when, misfire_policy policy, milliseconds c
 }
 calendar::schedule every(milliseconds d) { return calendar::interval_schedule{d, {}}; }
 
-std::vector<fire_job> due(const job_record& j, wall_time now, std::size_t max = 10'000, session_epoch who = owner) {
-  const auto fires = fires_due(j, who, now, max, limits{});
+std::vector<fire_job> due(const job_record& j, wall_time now, std::size_t max = 10'000) {
+  const auto fires = fires_due(j, owner, now, max, limits{});
   auto next = j.next;  // each is valid after the one before it
   for (const auto& f : fires) {
     CHECK(f.version == j.version);
@@ -161,12 +161,6 @@ TEST_CASE("misfire: cron and once schedules") {
   REQUIRE(once.size() == 1);
   CHECK(once[0].scheduled == start + 10s);
   CHECK_FALSE(once[0].next);
-}
-
-TEST_CASE("misfire: without an owner the fires are recorded as unavailable") {
-  const auto f = due(job_of(every(10s), misfire_policy::fire_once), start + 35s, 100, session_epoch{});
-  REQUIRE(f.size() == 1);
-  CHECK(f[0].what == outcome::unavailable);
 }
 
 TEST_CASE("misfire: a year of missed fires costs no more than one") {

@@ -17,6 +17,14 @@ inline session_epoch next_owner(const machine& m, const job_record& job) {
   return candidates.empty() ? session_epoch() : candidates.front().first;
 }
 
+/// Returns the fires that are due. Without an owner, they are recorded as unavailable.
+inline std::vector<fire_job> old_fires(const machine& m, const job_record& job, wall_time now) {
+  auto fires = fires_due(job, next_owner(m, job), now, due_limit(m.max()), m.max());
+  for (auto& fire : fires)
+    if (!fire.what && !fire.owner) fire.what = outcome::unavailable;
+  return fires;
+}
+
 /// Returns the commands that assign all jobs, and fire what is due.
 inline std::vector<command_body> old_duties(const machine& m, wall_time now) {
   std::vector<command_body> all;
@@ -25,7 +33,7 @@ inline std::vector<command_body> old_duties(const machine& m, wall_time now) {
     if (owner != job.owner) all.emplace_back(assign_job{id, job.version, owner});
     for (const auto& run : job.owed)
       if (owner && run.not_before <= now) all.emplace_back(next_attempt(run, owner));
-    for (auto& fire : fires_due(job, owner, now, due_limit(m.max()), m.max())) all.emplace_back(std::move(fire));
+    for (auto& fire : old_fires(m, job, now)) all.emplace_back(std::move(fire));
   }
   return all;
 }
@@ -36,7 +44,7 @@ inline void give_to_owner(const machine& m, command& c, wall_time now) {
   if (replacement == nullptr || replacement->due.empty()) return;
   const auto& job = *jobs_in(m).find(replacement->id);
   replacement->retimed.reset();
-  replacement->due = fires_due(job, next_owner(m, job), now, due_limit(m.max()), m.max());
+  replacement->due = old_fires(m, job, now);
 }
 
 }  // namespace coterie::machine

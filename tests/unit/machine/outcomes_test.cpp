@@ -174,8 +174,11 @@ TEST_CASE("a failure is reported once, when it is not tried again") {
   }
   SECTION("when no node has its runner") {
     c.runner = "nowhere";
+    c.when = calendar::interval_schedule{24h, {}};
     w.add("j", c);
-    w.go_to(w.job("j").next.value());
+    w.go_to(w.job("j").next.value() + 1h);
+    CHECK(w.reports().empty());
+    w.go_to(w.now + 100ms);
     CHECK(w.reports() == reports{"j unavailable 1"});
   }
   SECTION("but not when somebody cancels it, or a retry ends well") {

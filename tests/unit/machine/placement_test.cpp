@@ -128,7 +128,7 @@ TEST_CASE("placement: only nodes with the tags that a job asks for") {
   CHECK(w.runs_of(b) == 0);
   w.add_once("nowhere", [](job_config& c) { c.tags["disk"] = "small"; });
   begin();
-  CHECK(w.job("nowhere").last_outcome == outcome::unavailable);
+  CHECK(w.job("nowhere").running.empty());
 }
 
 TEST_CASE("placement: a run that its node gives back, or that fails, goes to another one") {
@@ -192,10 +192,10 @@ TEST_CASE("placement: while a node that stops in order has the runner, its times
   auto a = w.open_with_runner(1);
   w.add("j", every(10s));
   w.ask(a, set_activity{false, true});
-  w.pass(10s);
+  w.pass(2h);
   CHECK(w.duties(w.now, 10).empty());
   w.ask(a, close_session{a.epoch});
-  CHECK(w.duties(w.now, 10).size() == 1);  // as nobody told that it waits any longer
+  CHECK(w.duties(w.now, 10).size() == 1);  // The times that are older than catch_up are recorded.
 }
 
 TEST_CASE("cut off: what the cluster interrupted is lost and repeated, what a person did is not") {

@@ -314,7 +314,6 @@ TEST_CASE("time: a job that is replaced does not owe what was claimed before the
   const std::map<session_epoch, instant> nobody;
   outlook o(w.now);
   o.heard = &nobody;
-  o.given_up = wall_time::min();
   auto other = add("tick", every(1h));
   other.replace = true;
   command replace{{}, {}, {}, {}, other};
@@ -334,6 +333,7 @@ TEST_CASE("time: a new version runs at times that the old one had before the tim
   const auto claimed = w.claims("tick").back();
   w.set(right);
   auto other = add("tick", calendar::once_schedule{claimed});
+  other.config.on_overlap = overlap_policy::allow;  // The old version's run is still active.
   other.replace = true;
   w.duty(other);
   REQUIRE(w.job("tick").next == claimed);

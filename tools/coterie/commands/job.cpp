@@ -174,6 +174,7 @@ machine::job_config config_of(const job_add_options& o) {
   c.on_misfire = o.misfire == "skip"       ? machine::misfire_policy::skip
                  : o.misfire == "fire_all" ? machine::misfire_policy::fire_all
                                            : machine::misfire_policy::fire_once;
+  if (!o.catch_up.empty()) c.catch_up = duration_of("--catch-up", o.catch_up, {});
   c.on_overlap = o.overlap == "allow"            ? machine::overlap_policy::allow
                  : o.overlap == "queue_one"      ? machine::overlap_policy::queue_one
                  : o.overlap == "cancel_running" ? machine::overlap_policy::cancel_running

@@ -63,9 +63,15 @@ class job_words : word_group {
         ->check(CLI::IsMember({"fire_once", "skip", "fire_all"}))
         ->capture_default_str();
     a->add_option(
+         "--catch-up", job_.catch_up,
+         "Drop a missed run that would start more than this late [default: 1h, or no limit for a one-time job]")
+        ->type_name("DURATION")
+        ->check(not_empty());
+    a->add_option(
          "--overlap", job_.overlap,
-         "Choose what happens if a run is due while the previous one is still running: 'skip' drops the new run, "
-         "'allow' runs both, 'queue_one' makes the new run wait, and 'cancel_running' stops the previous run first")
+         "Choose what happens if a run is due while the previous one is still running: 'skip' drops the new run "
+         "unless it is a one-time job's, 'allow' runs both, 'queue_one' makes the new run wait, and 'cancel_running' "
+         "stops the previous run first")
         ->type_name("POLICY")
         ->check(CLI::IsMember({"skip", "allow", "queue_one", "cancel_running"}))
         ->capture_default_str();
