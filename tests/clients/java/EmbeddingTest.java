@@ -194,7 +194,6 @@ final class EmbeddingTest extends Fixture {
       assertEquals(List.of(1, 2), List.of(cache.get("k"), cache.get("k")));
       Files.createSymbolicLink(link, FOLDER.resolve("a"));
       b.queue(name).add("m");
-      // A run that is due before the runner has registered is unavailable, and not repeated.
       b.scheduler().scheduleJob(name, JobConfig.forJobRunnerKey(name).every(Duration.ofSeconds(1)));
       eventually(() -> {
         b.messaging().publish(name, "m");

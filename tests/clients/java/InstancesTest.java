@@ -48,6 +48,19 @@ final class InstancesTest extends Fixture {
   }
 
   @Test
+  void oneTimeLocalJobWaitsWhileItsInstanceIsPassive() throws Exception {
+    var seen = new LinkedBlockingQueue<String>();
+    a.instance().passivate();
+    var job = a.scheduler().scheduleLocal("late", JobConfig.local().at(Instant.now()),
+        run -> Result.done("" + seen.add("run")));
+    a.status(); // The job's time passes during this call.
+    assertTrue(seen.isEmpty());
+    a.instance().activate();
+    assertTrue(job.ended().await(LONG));
+    assertEquals(List.of("run"), List.copyOf(seen));
+  }
+
+  @Test
   void activatingListenerMayUseTheClientAndDelaysItsLocalJob() throws Exception {
     var seen = new LinkedBlockingQueue<String>();
     var me = a.instance();

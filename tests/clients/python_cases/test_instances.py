@@ -124,6 +124,16 @@ def test_a_local_job_stops_with_its_instance_and_can_be_replaced(cluster):
         eventually(lambda: not cluster._inner._client.part(local_jobs.local_jobs))
 
 
+def test_a_one_time_local_job_waits_while_its_instance_is_passive(cluster: coterie.Cluster) -> None:
+    runs: queue.Queue[bool] = queue.Queue()
+    cluster.instance.passivate(0)
+    cluster.jobs.schedule_local("job", lambda run: runs.put(True), at=datetime.now(timezone.utc))
+    cluster.jobs.get("job")  # The job's time passes during this call.
+    assert runs.empty()
+    cluster.instance.activate()
+    assert runs.get(timeout=PATIENCE)
+
+
 def test_a_replaced_local_job_neither_repeats_nor_shifts_its_times(folder):
     def replace(every):
         cluster.jobs.schedule_local("job", lambda run: times.append(run.scheduled), every=every)

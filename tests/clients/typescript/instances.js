@@ -57,7 +57,7 @@ await test("an unknown or unconfigured directory is refused", async () => {
   await assert.rejects(cluster.sharedDirectory(), { code: "no_shared_home" });
 });
 
-await test("an instance's local jobs run, replace each other and pause", async (use) => {
+await test("an instance's local jobs run, replace each other and wait while passive", async (use) => {
   const { jobs, instance } = use(await open(data));
   const runs = [];
   const first = await jobs.scheduleLocal("j", { everyMs: 1_000 }, () => runs.push("every"));
@@ -66,8 +66,12 @@ await test("an instance's local jobs run, replace each other and pause", async (
     (await jobs.scheduleLocal("j", { at: new Date() }, () => runs.push(name))).done;
   await Promise.all([once("active"), first.done]);
   await instance.passivate();
-  await once("passive");
+  const late = await jobs.scheduleLocal("j", { at: new Date() }, () => runs.push(instance.active));
+  await jobs.get("j"); // The job's time passes during this call.
   assert.deepEqual(runs.slice(-2), ["every", "active"]);
+  await instance.activate();
+  await late.done;
+  assert.equal(runs.at(-1), true);
   await assert.rejects(jobs.scheduleLocal("j", { cron: "x" }, String), { code: "bad_cron" });
 });
 

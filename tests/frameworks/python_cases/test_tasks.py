@@ -14,6 +14,7 @@ import pytest
 import coterie
 from coterie import _workarounds
 from coterie.tasks import TaskFailed, TaskResult, TaskWorker, _entries, _execution, running_task, task
+from coterie.tasks._schedules import declare_schedule
 from support import PATIENCE
 from waiting import eventually
 
@@ -191,7 +192,7 @@ def test_an_interval_fires_repeatedly(client, queue):
 
 
 @pytest.mark.parametrize("is_paused", [False, True])
-def test_only_the_newest_missed_time_is_caught_up(client, queue, is_paused):
+def test_only_the_newest_notification_of_an_older_schedule_is_caught_up(client, queue, is_paused):
     calls, job = [], f"{queue}/missed.{queue}"
     task(queue=queue, name=f"missed.{queue}", every=86400)(lambda: calls.append(None))
     client.jobs.put(job, runner=queue, every=86400, on_failure=job)
@@ -205,20 +206,25 @@ def test_only_the_newest_missed_time_is_caught_up(client, queue, is_paused):
     with TaskWorker(queue) as worker:
         eventually(lambda: all(any(run.outcome == "success" for run in client.jobs.history(id)) for id in notifications))
         worker.wait_until_idle(PATIENCE)
-    assert (len(notifications), len(calls), client.jobs.get(job).on_failure) == (3, 0 if is_paused else 1, job)
+    assert (len(notifications), len(calls), client.jobs.get(job).on_failure) == (3, 0 if is_paused else 1, None)
 
 
-@pytest.mark.long
-def test_a_time_without_workers_runs_when_one_returns(client, queue):
-    calls, job = [], f"{queue}/nightly"
-    due = datetime.now(timezone.utc) + timedelta(seconds=20)
-    task(queue=queue, name="nightly", cron=f"{due.second} {due.minute} {due.hour} * * ?")(lambda: calls.append(None))
-    with TaskWorker(queue):
-        pass
-    eventually(lambda: client.jobs.history(job))  # The cluster waits for a runner for a minute.
-    assert client.jobs.history(job)[0].outcome == "unavailable"
+def test_a_time_without_workers_runs_when_one_returns(client: coterie.Cluster, queue: str) -> None:
+    calls: list[None] = []
+    job = f"{queue}/nightly"
+    due = (datetime.now(timezone.utc) + timedelta(seconds=3)).replace(microsecond=0)
+    declare_schedule(task(queue=queue, name="nightly", cron=f"{due.second} {due.minute} {due.hour} * * ?")(lambda: calls.append(None)), replace=True)
+    eventually(lambda: datetime.now(timezone.utc) > due + timedelta(seconds=1))
     with TaskWorker(queue):
         eventually(lambda: calls)
+    assert [run.scheduled for run in client.jobs.history(job)] == [due]
+
+
+def test_a_schedule_keeps_its_notification_until_all_nodes_are_upgraded(client: coterie.Cluster, queue: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    status = dataclasses.replace(client.status(), level=9)
+    monkeypatch.setattr(type(client), "status", lambda self: status)
+    declare_schedule(task(queue=queue, name="mixed", every=86400)(lambda: None), replace=True)
+    assert client.jobs.get(f"{queue}/mixed").on_failure == f"{queue}/mixed"
 
 
 def test_waiting_until_idle_follows_tasks_across_queues(queue):

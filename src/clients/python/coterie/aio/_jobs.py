@@ -80,7 +80,8 @@ class Jobs(Service):
         times that daylight saving time skips or repeats. `except_dates` lists days to skip, such as
         "2026-12-24", or "12-24" for every year.
 
-        `on_misfire` is the policy for runs that were missed within the last `catch_up` seconds.
+        `on_misfire` is the policy for runs that were missed within the last `catch_up` seconds. By
+        default, that is one hour for a recurring job, and a one-time job waits without a limit.
         `on_overlap` is the policy for a run that is due while the previous run is still in
         progress. A failed run is retried up to `retries` times, with a backoff that starts at
         `retry_backoff`. `rerun_if_lost` restarts an interrupted run. `on_failure` names a runner to

@@ -16,6 +16,7 @@ from ._execution import log
 from ._results import TaskResult
 
 _CATCH_UP = 24 * 3600
+_LEVEL_WITH_LATE_JOBS = 10
 _LOCK_WAIT = 60
 _LATEST_ENTRY_TTL = 366 * 24 * 3600  # The key of a deleted schedule disappears after this long.
 
@@ -31,10 +32,11 @@ def job_name(function: TaskFunction[..., Any]) -> str:
 
 def declare_schedule(function: TaskFunction[..., Any], *, replace: bool) -> None:
     name = job_name(function)
+    # A leader of 1.3.0 lets a run wait only a minute for a worker, but its notification for a day.
+    on_failure = name if cluster().status().level < _LEVEL_WITH_LATE_JOBS else None
     with _naming(function):
-        # A run waits only a minute for a worker, but its failure notification waits a day.
         cluster().jobs.put(name, runner=name, rerun_if_lost=True, retries=5, retry_backoff=5,
-                           on_overlap="allow", on_failure=name, catch_up=_CATCH_UP,
+                           on_overlap="allow", on_failure=on_failure, catch_up=_CATCH_UP,
                            replace=replace, **function._schedule)
 
 
@@ -59,7 +61,7 @@ def _naming(function: TaskFunction[..., Any]) -> Iterator[None]:
 def enqueue_run(function: TaskFunction[..., Any], run: Run) -> None:
     """The key deduplicates a repeated run, and the group keeps the tasks from overlapping."""
     job, scheduled = run.job, _unix_ms(run.scheduled)
-    if run.params:  # Only a failure notification has parameters.
+    if run.params:  # This is the failure notification of a job that was declared for 1.3.0.
         job, scheduled = run.params["job"], run.params["scheduled"]
         if not _should_catch_up(job, scheduled):
             run.done("skipped: the job has a later run, is paused or was removed")

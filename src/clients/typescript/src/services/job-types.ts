@@ -56,7 +56,10 @@ export interface JobOrder {
    * first.
    */
   onMisfire?: "fire_once" | "skip" | "fire_all";
-  /** Missed runs that are overdue by more than this duration are skipped. Defaults to one hour. */
+  /**
+   * Missed runs that are overdue by more than this duration are skipped. Defaults to one hour for a
+   * recurring job. By default, a one-time job waits without a limit.
+   */
   catchUpMs?: number;
   /** What to do if a run is due while the previous one is in progress. Defaults to "skip". */
   onOverlap?: "skip" | "allow" | "queue_one" | "cancel_running";

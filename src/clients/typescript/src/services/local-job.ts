@@ -96,6 +96,8 @@ export class LocalJob implements AsyncDisposable {
     const { signal } = this.#closing;
     const { lifecycle } = this.#sessions;
     const { timetable } = this.#job;
+    const isActive = (): boolean =>
+      lifecycle.isActive && this.#sessions.current?.state.active !== false;
     await lifecycle.changed.until(() => lifecycle.isKnown, Infinity, signal);
     for (let due; (due = await timetable.after(this.#from, signal)) !== undefined; ) {
       // Short pauses notice a change of the wall clock.
@@ -105,8 +107,13 @@ export class LocalJob implements AsyncDisposable {
       // A run that a state listener has scheduled must wait for the activation, not be skipped.
       await lifecycle.changed.until(() => lifecycle.state !== "activating", Infinity, signal);
       signal.throwIfAborted();
-      const isPassive = !lifecycle.isActive || this.#sessions.current?.state.active === false;
-      if (!isPassive) await this.#run(due);
+      if (isActive()) {
+        await this.#run(due);
+      } else if (timetable.key === undefined) {
+        // A single run waits, because no later time would replace it.
+        await lifecycle.changed.until(isActive, 1_000, signal);
+        continue;
+      }
       this.#from = Math.max(Date.now(), due);
     }
   }

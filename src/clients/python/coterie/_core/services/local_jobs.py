@@ -82,6 +82,8 @@ class LocalJobFeed(WorkFeed):
             await self._bell.until(lambda: self._knows_state or lifecycle.is_known,
                                    None if may_be_passive else self.transport.attempt_time)
             while scheduled := await self._next_time():
+                if self._schedule["at"]:  # No later time would replace a skipped one.
+                    await self._bell.until(lambda: lifecycle.may_start_work() or self._is_closed)
                 if self.client.lifecycle.may_start_work() and not self._is_closed:
                     await self._execute(shift, scheduled)
                 if self._is_closed:

@@ -189,6 +189,14 @@ public final class JobConfig {
   }
 
   /**
+   * Sets what happens to runs that were missed, e.g. during an outage. The run of a recurring job
+   * is skipped if it is over an hour late, whereas a one-time job has no such limit.
+   */
+  public JobConfig onMisfire(Misfire misfire) {
+    return with("on_misfire", misfire);
+  }
+
+  /**
    * Sets what happens to runs that were missed, e.g. during an outage. A run that is overdue by
    * more than {@code catchUp} is always skipped.
    */

@@ -165,6 +165,12 @@ final class LocalJob implements Worker.Supply, WorkItem.Origin {
       timer.setIn(MIN_INTERVAL.toNanos());
       return;
     }
+    // A single run waits, because no later time would replace it.
+    if (job.schedule().containsKey("at") && !times.isEmpty()
+        && (running || !lifecycle.startsWork())) {
+      timer.setIn(TICK.toNanos());
+      return;
+    }
     var now = now();
     boolean isDue = false;
     while (!times.isEmpty() && !times.peek().isAfter(now)) {
