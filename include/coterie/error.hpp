@@ -27,7 +27,7 @@ enum class errc {
   closed,          ///< The node has stopped or failed. A write that was in progress may have been applied.
   indeterminate,   ///< The write may or may not take effect. Retry only if it is idempotent.
   in_callback,     ///< The function would block and is not allowed in this callback.
-  exists,          ///< An object with this name already exists.
+  exists,          ///< An object with this name already exists. See also duplicate_entry_error.
   no_shared_home,  ///< The node was started without a shared directory (the setting `shared-home`).
   not_found,       ///< The requested object, such as a job, key or node, does not exist.
   held,            ///< The lock is held by another owner, or a worker is using the queue or entry.
@@ -73,6 +73,18 @@ class [[gnu::visibility("default")]] retention_gap_error : public error {
   }
   std::uint64_t first_lost_;
   std::uint64_t first_available_;
+};
+
+/// Thrown by kv_store::commit() when the idempotency key of a queue entry is in use. Nothing was changed.
+class [[gnu::visibility("default")]] duplicate_entry_error : public error {
+ public:
+  duplicate_entry_error(std::uint64_t id, const std::string& what)
+      : error(make_error_code(errc::exists), what), id_(id) {}
+  /// Returns the id of the earlier entry that has the key.
+  std::uint64_t id() const noexcept { return id_; }
+
+ private:
+  std::uint64_t id_;
 };
 
 /// Thrown when a cron expression cannot be parsed.

@@ -126,8 +126,8 @@ class kv_transaction {
     operations_.push_back({action::remove_all, std::string(prefix), {}, 0, {}});
     return *this;
   }
-  /// Adds an item to a queue, like queue::add(). An item whose idempotency key is in use adds no entry, and the rest of
-  /// the transaction is still applied.
+  /// Adds an item to a queue, like queue::add(). If its idempotency key is in use, the commit changes nothing and fails
+  /// with errc::exists (thrown as duplicate_entry_error), unless you set add_options::skip_if_duplicate().
   kv_transaction& add_to_queue(std::string_view queue_name, queue_item item, const add_options& options = {}) {
     entries_.push_back({std::string(queue_name), std::move(item), options});
     return *this;

@@ -121,6 +121,9 @@ class [[gnu::visibility("default")]] add_options {
   add_options& traceparent(std::string);
   /// If true, queue_item::message may contain arbitrary bytes instead of UTF-8.
   add_options& binary(bool = true);
+  /// If true, a transaction whose item has an idempotency key that is in use skips that item instead of failing.
+  /// queue::add() always skips such an item.
+  add_options& skip_if_duplicate(bool = true);
 
  private:
   friend struct detail::add_options_state;

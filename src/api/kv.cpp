@@ -224,7 +224,9 @@ struct detail::kv_commit {
     wire::step_kv s{{{}, {}, guard_of(txn.lock_)}};
     for (const auto& c : txn.conditions_) s.step.conditions.push_back({c.key, c.revision});
     for (const auto& o : txn.operations_) s.step.ops.push_back({action_of(o.what), o.key, o.value, o.amount, o.ttl});
-    for (const auto& e : txn.entries_) s.step.entries.push_back({e.queue_name, to_machine(e.item, e.options)});
+    for (const auto& e : txn.entries_)
+      s.step.entries.push_back(
+          {e.queue_name, to_machine(e.item, e.options), !add_options_state::of(e.options).skip_if_duplicate});
     for (const auto& a : txn.appends_) s.step.appends.push_back({a.journal_name, a.type, a.message});
     auto& guard = s.step.delivery;
     for (const auto& d : txn.deliveries_) {

@@ -122,6 +122,10 @@ add_options& add_options::binary(bool is_binary) {
   return detail::add_options_state::set(*this, &detail::add_options_state::binary, is_binary);
 }
 
+add_options& add_options::skip_if_duplicate(bool skips) {
+  return detail::add_options_state::set(*this, &detail::add_options_state::skip_if_duplicate, skips);
+}
+
 queue::queue(std::shared_ptr<detail::node_core> c, std::string name) noexcept
     : core_(std::move(c)), name_(std::move(name)) {}
 

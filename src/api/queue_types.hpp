@@ -19,6 +19,7 @@ struct add_options_state {
   ms handler_timeout{0};
   std::string traceparent{};
   bool binary = false;
+  bool skip_if_duplicate = false;
 
   static add_options_state of(const add_options& o) { return o.state_ ? *o.state_ : add_options_state(); }
   static add_options& set(add_options& o, auto member, auto value) {

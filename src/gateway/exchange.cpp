@@ -201,6 +201,7 @@ void exchange::let_in() {
   // A condition or a key that is passed over would make a change that was not meant.
   for (const auto& [header, said] : {std::pair("If-Match", &asked.if_match),
                                      {"If-None-Match", &asked.if_none_match},
+                                     {"Coterie-If-Duplicate", &asked.if_duplicate},
                                      {"Idempotency-Key", &asked.idempotency_key}})
     if (*said && route_->method != "GET" && route_->options.find(header) == path.npos)
       refuse(errc::bad_argument, fmt::format("this route does not support the {} header: remove it", header));

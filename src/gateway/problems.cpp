@@ -70,6 +70,9 @@ problem problem_of(const failure& f) {
   if (is_internal_failure(f)) return {"internal_error", f.message};
   problem p{to_string(f.code), f.message};
   if (f.code == errc::bad_cron) p.more = {{"position", f.first}};
+  if (f.code == errc::exists && f.first != 0)
+    p.more = {{"id", f.first},
+              {"remedy", "Treat the transaction as a duplicate, or let the entry be skipped to apply the rest."}};
   if (f.code == errc::not_found && f.first != 0)
     p.more = {{"required_level", f.first},
               {"remedy", "Upgrade the members that coterie cluster level names, and then retry."}};

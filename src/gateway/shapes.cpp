@@ -36,6 +36,8 @@ std::vector<shape_member> members_from() {
 std::vector<shape_member> transaction_entry_members() {
   auto all = members_from<render::queue_item_fields>();
   all.insert(all.begin(), {"queue", "string", true, "the name of the queue"});
+  all.push_back({"skip_if_duplicate", "boolean", false,
+                 "whether this entry is skipped if its `key` is in use; it overrides `Coterie-If-Duplicate`"});
   return all;
 }
 
@@ -52,9 +54,10 @@ std::vector<shape_member> entry_status_members() {
 constexpr auto all_shapes = std::to_array<shape>({
     {"problem",
      "The error that failed a request or closed a stream (RFC 9457). `repeat` says whether a retry is safe, and "
-     "`retry_after` is in seconds. `required_level` means that the cluster's feature level is too low.",
+     "`retry_after` is in seconds. `required_level` means that the cluster's feature level is too low. `id` is the "
+     "earlier queue entry that has a transaction's idempotency key.",
      "type:string title:string status:integer code:string remedy:string repeat:(safe|same_key|no) detail?:string "
-     "position?:integer key?:string revision?:integer retry_after?:integer required_level?:integer"},
+     "position?:integer key?:string revision?:integer retry_after?:integer required_level?:integer id?:integer"},
     {"as_of", "The log index that a stale read reflects, and the maximum age of its data if that is known.",
      "index:integer age_ms:integer?"},
     {"end_line", "The last line of a stream. A stream that closes without it was interrupted.",
@@ -545,6 +548,9 @@ constexpr auto all_options = std::to_array<option>({
     {"watch", "boolean", "Stream changes instead of returning a single response."},
     {"Coterie-Handlers-Stopped", "boolean",
      "Whether the client has ended its drain and asked its handlers to stop: see docs/reference/session-protocol.md."},
+    {"Coterie-If-Duplicate", "(fail|skip)",
+     "What happens if the idempotency key of a transaction's entry is in use. With `fail`, the transaction changes "
+     "nothing and fails with `exists`. With `skip`, or without this header, its other operations are applied."},
     {"Coterie-Require-Quorum", "boolean",
      "Fail with `no_quorum` unless a quorum has recently confirmed that the node is current. A stream or a wait ends "
      "when that is no longer so."},

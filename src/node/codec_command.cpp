@@ -9,7 +9,7 @@ namespace schema {
 namespace {
 
 std::size_t transaction_size(const machine::step_kv& v) {
-  return v.size() + 24 * v.conditions.size() + 56 * v.ops.size() + 168 * v.additions();
+  return v.size() + 24 * v.conditions.size() + 56 * v.ops.size() + 176 * v.additions();
 }
 
 /// About how many bytes it takes; rather too many.

@@ -203,6 +203,23 @@ TEST_CASE("a transaction applies add_options to their own entry") {
   CHECK(ec == errc::bad_argument);
 }
 
+TEST_CASE("a transaction with a used idempotency key reports the earlier entry") {
+  one_node c;
+  const auto credit = [](const add_options& options = {}) {
+    return kv_transaction().add("n", 1).add_to_queue("q", {.key = "payment"}, options);
+  };
+  const auto ids = c.n.kv().commit(credit()).value().enqueued;
+  try {
+    std::ignore = c.n.kv().commit(credit());
+    FAIL("the transaction was applied twice");
+  } catch (const duplicate_entry_error& e) {
+    CHECK(e.code() == errc::exists);
+    CHECK(e.id() == ids.at(0));
+  }
+  CHECK(c.n.kv().commit(credit(add_options().skip_if_duplicate())).value().enqueued == ids);
+  CHECK(c.n.kv().add("n", 0) == 2);
+}
+
 TEST_CASE("durations and times of any type keep their meaning") {
   one_node c;
   auto& kv = c.n.kv();

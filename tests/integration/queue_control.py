@@ -272,6 +272,25 @@ def transactions(n: Node) -> None:
          [n.entries("single"), [e["id"] for e in n.api("GET", "journals/single").body["items"]]])
 
 
+def duplicate_transactions(n: Node) -> None:
+    credit = "kv txn --add credits 1 --enqueue credited t m --idempotency-key payment"
+    [first] = n.json(credit)["enqueued"]
+    status, _, errors = n.run(credit, "--json")
+    same("a used idempotency key fails kv txn", [status, *map(json.loads(errors).get, ("code", "id"))], [1, "exists", first])
+    same("--skip-if-duplicate returns the earlier ID", n.json(f"{credit} --skip-if-duplicate")["enqueued"], [first])
+
+    def post(rule: str | None, **option: bool) -> Any:
+        body = {"then": [{"op": "add", "key": "credits"}], "enqueue": [{"queue": "credited", "message": "m", "key": "payment", **option}]}
+        return n.api("POST", "transactions", body, {"Coterie-If-Duplicate": rule} if rule else {})
+
+    same("a request can ask to fail", [(got.status, got.code, got.body["id"]) for got in (post("fail"), post(None, skip_if_duplicate=False))],
+         [(409, "exists", first)] * 2)
+    same("other requests skip the entry", [got.body["enqueued"] for got in (post(None), post("skip"), post("fail", skip_if_duplicate=True))],
+         [[first]] * 3)
+    same("an unknown rule is refused", post("ignore").code, "bad_argument")
+    same("only the successful transactions were applied", n.out("kv get credits"), "5")
+
+
 def limits_and_backoff(n: Node) -> None:
     def limit(path: str, body: Any) -> tuple[int, bool]:
         response = n.api("POST", path, body)
@@ -355,7 +374,7 @@ def main() -> None:
         try:
             new.start()
             for part in (controls, dead_letters, failure_notices, filters, bulk, concurrent_retries, mistakes, results, stopping,
-                         transactions, limits_and_backoff, absolute_times, resends, permissions):
+                         transactions, duplicate_transactions, limits_and_backoff, absolute_times, resends, permissions):
                 part(new)
             if old := released_program(pathlib.Path(folder), "1.3.0"):
                 mixed_versions(old_node, old, COTERIE)

@@ -178,11 +178,20 @@ void remove_value(exchange& x) {
                           : change_value(x, std::nullopt);
 }
 
+/// This is a header because a 1.3.0 node ignores it, whereas it would refuse an unknown field.
+bool fails_on_duplicates(const request& r) {
+  const auto value = r.if_duplicate.value_or("skip");
+  if (value != "fail" && value != "skip") refuse(errc::bad_argument, "Coterie-If-Duplicate must be fail or skip");
+  return value == "fail";
+}
+
 void add_other_services(exchange& x, const arguments& body, machine::step_kv& step) {
+  const bool fails_by_default = fails_on_duplicates(x.asked);
   for (const auto& e : queue_entries_in(body, "enqueue", "transaction_entry")) {
     e.need({"queue"});
     x.check_reach(e.text("queue"));
-    step.entries.push_back({e.text("queue"), queue_item_in(x, e)});
+    const bool fails = e.has("skip_if_duplicate") ? !e.flag("skip_if_duplicate") : fails_by_default;
+    step.entries.push_back({e.text("queue"), queue_item_in(x, e), fails});
   }
   for (const auto& a : body.list("append", "transaction_append")) {
     a.need({"journal", "message"});
@@ -243,7 +252,8 @@ std::span<const route> value_routes() {
        .help = "Close the view of a key listing before its last page.", .options = "view", .required = "view",
        .status = 204},
       {.method = "POST", .path = "transactions", .needs = role::write, .serve = transact,
-       .help = "Change keys, queues and journals atomically if all conditions are met.", .options = "lock fence",
+       .help = "Change keys, queues and journals atomically if all conditions are met.",
+       .options = "lock fence Coterie-If-Duplicate",
        .required = "body", .body = "transaction", .answer = "transaction_done", .most_body = most_batch_bytes,
        .session = session_use::optional},
   };

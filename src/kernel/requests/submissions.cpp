@@ -20,11 +20,13 @@ limit_kind kind_of_limit(const outbox::answered& a, const write_plan& plan) {
   return plan.on_limit;
 }
 
-/// For errc::indeterminate, failure::first is 1 if a retry can never succeed.
+/// For errc::indeterminate, failure::first is 1 if a retry can never succeed. For errc::exists, it is the id of the
+/// queue entry that has a transaction's idempotency key, or 0.
 failure failure_of(const outbox::answered& a, const write_plan& plan) {
   auto text = a.what.text.empty() ? std::string(describe(a.what.code)) : a.what.text;
   if (a.what.code == errc::limit) return limit_failure(kind_of_limit(a, plan), std::move(text));
-  return {a.what.code, std::move(text), a.what.code == errc::indeterminate ? a.what.value : 0};
+  const bool has_value = a.what.code == errc::indeterminate || a.what.code == errc::exists;
+  return {a.what.code, std::move(text), has_value ? a.what.value : 0};
 }
 
 /// New entries get consecutive ids from answer::value on, so any other id belongs to an earlier entry.

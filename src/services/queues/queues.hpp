@@ -81,6 +81,10 @@ class queue_table final : public service_state {
   std::optional<wall_time> next_forget() const { return keys_.next_forget(); }
   /// Returns true if an entry is delayed, or may expire after that time, or a queue needs a tick.
   bool waits_for_time(wall_time lived, const limits&) const;
+  /// Returns the id of the entry that uses the idempotency key, or 0 if it is free.
+  std::uint64_t entry_with_key(const turn& t, const std::string& name, const std::string& key) const {
+    return keys_.find(name, key, t.lived);
+  }
   std::size_t key_count(const std::string& name) const { return keys_.size(name); }
   /// Returns how many more idempotency keys the queue may add now.
   std::size_t key_room(const std::string& name, const limits&, feature_level) const;

@@ -12,6 +12,7 @@ using import "/queues.capnp".QueueItem;
 struct TransactionEntry {
   queue @0 :Text $C.name;
   item @1 :QueueItem;
+  failsIfDuplicate @2 :Bool $C.since("failing_duplicates");
 }
 
 struct TransactionAppend {

@@ -4,6 +4,7 @@
 
 #include <map>
 #include <set>
+#include <string_view>
 #include <utility>
 
 #include <fmt/format.h>
@@ -31,6 +32,27 @@ struct grouped_entries {
     }
   }
 };
+
+std::optional<answer> refuse_duplicates(const turn& t, const std::vector<transaction_entry>& entries) {
+  if (t.level < level_with::failing_duplicates) return std::nullopt;
+  std::set<std::pair<std::string_view, std::string_view>> seen;
+  for (const auto& e : entries) {
+    if (e.item.key.empty()) continue;
+    const bool is_repeated = !seen.emplace(e.queue, e.item.key).second;
+    if (!e.fails_if_duplicate) continue;
+    if (const auto earlier = queues_in(t.state).entry_with_key(t, e.queue, e.item.key); earlier != 0)
+      return answer{errc::exists, earlier, 0,
+                    fmt::format("the transaction was not applied, because entry {} of the queue '{}' already has the "
+                                "idempotency key '{}'",
+                                earlier, e.queue, e.item.key)};
+    if (is_repeated)
+      return refuse(errc::bad_argument,
+                    fmt::format("the transaction adds several entries with the idempotency key '{}' to the queue '{}': "
+                                "give each entry its own key",
+                                e.item.key, e.queue));
+  }
+  return std::nullopt;
+}
 
 std::optional<answer> no_room_in_journals(const turn& t, const std::vector<command_body>& appends) {
   std::set<std::string_view> names;
@@ -69,6 +91,7 @@ answer transaction_state::execute(turn& t, command_body& body) {
     }
   }
   if (auto no = kv.unmet(t, s.conditions)) return *no;
+  if (auto no = refuse_duplicates(t, s.entries)) return *no;
   grouped_entries entries(std::move(s.entries));
   if (auto no = queues.no_room_for(t, entries.adds)) return *no;
   std::vector<command_body> appends;

@@ -15,6 +15,9 @@ namespace coterie::machine {
 struct transaction_entry {
   std::string queue;
   queue_item item{};
+  /// If the item's idempotency key is in use, the transaction fails instead of skipping the item. The flag is ignored
+  /// below level_with::failing_duplicates, as older nodes do, so it does not raise the command's level.
+  bool fails_if_duplicate = false;
 };
 
 struct transaction_append {
@@ -24,7 +27,7 @@ struct transaction_append {
 /// All of the ops, in their order and under one revision, or none. Answer: value2 = 1, or 2 when a remove_some has left
 /// keys; value = the store's revision then, ids = what the last op gives. Or value2 = 0, ids = the place of the first
 /// condition that fails, value = the revision that its key has. After a success, `ids` continues with the
-/// ids of `entries`, and then those of `appends`.
+/// ids of `entries`, and then those of `appends`. The refusal errc::exists has the earlier entry's id as its value.
 struct step_kv {
   std::vector<kv_condition> conditions{};
   std::vector<kv_op> ops{};

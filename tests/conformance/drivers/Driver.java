@@ -5,6 +5,7 @@ import coterie.Codec;
 import coterie.Config;
 import coterie.Coterie;
 import coterie.CoterieException;
+import coterie.DuplicateEntryException;
 import coterie.Election;
 import coterie.EntryFailure;
 import coterie.EntryFilter;
@@ -235,6 +236,7 @@ public final class Driver {
           seconds("ttl").orElse(null));
       case "burst" -> burst();
       case "transact" -> transact();
+      case "credit" -> credit();
       case "watch" -> keep(c.values().watch(r.text("prefix")).listen(e -> emit(describe(e))));
 
       case "lock" -> keep(lock());
@@ -483,6 +485,19 @@ public final class Driver {
     var transaction = c.values().transaction().ifRevision(key, r.number("if_revision"));
     r.object("puts").asTexts().forEach(transaction::put);
     return transaction.commit().revision();
+  }
+
+  private Object credit() {
+    var transaction = c.values().transaction().add(key, 1);
+    for (var list : List.of("failing", "skipping")) {
+      r.texts(list).forEach(one -> transaction.enqueue(key,
+          new QueueItem("").idempotencyKey(one).skipIfDuplicate(list.equals("skipping"))));
+    }
+    try {
+      return Map.of("enqueued", transaction.commitWithIds().enqueued());
+    } catch (DuplicateEntryException e) {
+      return Map.of("duplicate_of", e.id());
+    }
   }
 
   private Object commit() {

@@ -169,6 +169,18 @@ function putsOf(r) {
   return Object.entries(r.puts).map(([key, value]) => ({ op: "put", key, value }));
 }
 
+async function credit(c, r) {
+  const enqueue = [...r.failing, ...r.skipping].map((key) =>
+    ({ queue: r.key, message: "", idempotencyKey: key, skipIfDuplicate: r.skipping.includes(key) }));
+  try {
+    const { enqueued } = await c.values.transact({ then: [{ op: "add", key: r.key }], enqueue });
+    return { enqueued };
+  } catch (error) {
+    if (error.code !== "exists") throw error;
+    return { duplicate_of: error.id };
+  }
+}
+
 async function commit(c, r) {
   const terms = { notBefore: date(r.not_before), attempts: r.attempts };
   const { enqueued = [], appended = [] } = await c.values.transact({
@@ -304,6 +316,7 @@ const OPERATIONS = {
     then: putsOf(r),
   })).revision,
   commit,
+  credit,
   watch: (c, r) => forward(r, c.values.watch(r.prefix), describeChange),
   snapshot: (c, r) => keep(r, c.values.snapshot(r.prefix)),
   next: takeValues,

@@ -196,6 +196,14 @@ def new_task(message, r):
     return coterie.NewTask(message, not_before=not_before(r), attempts=r.attempts)
 
 
+def credit(c, r):
+    entries = [coterie.Enqueue(r.key, coterie.NewTask("", idempotency_key=key), skip_if_duplicate=key in r.skipping) for key in r.failing + r.skipping]
+    try:
+        return pick(c.values.transact(coterie.Add(r.key), *entries), "enqueued")
+    except coterie.DuplicateEntry as error:
+        return {"duplicate_of": error.id}
+
+
 def commit(c, r):
     enqueue = [(name, new_task(message, r)) for name, message in r.enqueue or ()]
     steps = [kind(*pair) for kind, pairs in ((coterie.Put, r.puts.items()), (coterie.Enqueue, enqueue), (coterie.Append, r.append)) for pair in pairs or ()]
@@ -361,6 +369,7 @@ OPERATIONS = {
     "counter_add": lambda c, r: c.values.add(r.key, **pick(r, "amount"), ttl=r.ttl_ms and r.ttl_ms / 1000),
     "transact": lambda c, r: c.values.transact(*itertools.starmap(coterie.Put, r.puts.items()), if_revisions={r.key: r.if_revision}).revision,
     "commit": commit,
+    "credit": credit,
     "watch": lambda c, r: forward(r, c.values.watch(r.prefix), describe_change),
     "snapshot": lambda c, r: keep(r, c.values.snapshot(r.prefix)),
     "next": lambda snapshot, r: [[value.key, value.text] for value in itertools.islice(snapshot, r.count)],

@@ -46,6 +46,21 @@ def counters(bed: Testbed) -> None:
     equal((adding.take(), client.get(key="counter/retried")), (3, "3"))
 
 
+@scenario("Queues", "A used idempotency key fails its transaction")
+def duplicate_transactions(bed: Testbed) -> None:
+    client = bed.connect()
+    relay = Relay(bed.folder / "credit.sock", bed.folder / "a/api.sock")
+    relay.inject("lose", b"POST /v1/transactions")
+    retried = bed.connect(addresses=[relay.address]).begin("credit", key="credits", failing=["a"], skipping=[])
+    eventually(lambda: client.get(key="credits") is not None)
+    relay.inject()
+    [first] = retried.take()["enqueued"]  # The client's own retry is no duplicate.
+    equal(client.credit(key="credits", failing=["b", "a"], skipping=[]), {"duplicate_of": first})
+    equal(client.credit(key="credits", failing=[], skipping=["a"]), {"enqueued": [first]})
+    equal(client.credit(key="credits", failing=["b"], skipping=["a"])["enqueued"][1:], [first])
+    equal((client.get(key="credits"), len(client.entries(name="credits"))), ("3", 2))
+
+
 @scenario("Queues", "Empty batches succeed")
 def empty_batches(bed: Testbed) -> None:
     client = bed.connect()

@@ -60,6 +60,7 @@ sources = files(
   'snapshot_test.cpp',
   'stretch_test.cpp',
   'tokens_test.cpp',
+  'transactions_test.cpp',
   'transfer_test.cpp',
   'unreadable_test.cpp',
   'upgrade_guard_test.cpp',

@@ -69,7 +69,7 @@ void add_queue_and_journal_parts(const kv_step_options& parts, machine::step_kv&
   for (const auto& m : parts.entries) {
     item.type = m.type;
     item.message = m.message;
-    step.entries.push_back({m.target, item});
+    step.entries.push_back({m.target, item, !parts.skips_duplicates});
   }
   for (const auto& m : parts.appends) step.appends.push_back({m.target, m.type, m.message});
   if (!parts.completes && !parts.if_current) return;

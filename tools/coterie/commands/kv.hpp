@@ -29,7 +29,8 @@ struct kv_step_options {
   std::vector<std::pair<std::string, std::string>> values;
   std::vector<std::pair<std::string, std::int64_t>> amounts;
   std::vector<addressed_message> entries, appends;
-  machine::queue_item item;                    ///< The options of all `entries`.
+  machine::queue_item item;  ///< The options of all `entries`.
+  bool skips_duplicates = false;
   bool if_current = false, completes = false;  ///< Both refer to the delivery that the environment names.
   std::string result;                          ///< - = standard input
 };

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstdint>
 #include <stdexcept>
 #include <string>
 
@@ -32,7 +33,8 @@ class command_error : public std::runtime_error {
   /// As a call in C++ would fail; zero when only the command knows this error.
   errc code() const { return code_; }
 
-  bool has_stopped_node = false;  ///< The request caused an internal error, so the command must not repeat it.
+  bool has_stopped_node = false;    ///< The request caused an internal error, so the command must not repeat it.
+  std::uint64_t earlier_entry = 0;  ///< The queue entry that has a transaction's idempotency key, or 0.
 
  private:
   int status_;

@@ -134,6 +134,7 @@ std::string complaint(std::string_view s) { return complaint_with(s, json::objec
 std::string complaint(const command_error& e) {
   json more{{"exit_status", e.exit_status()}};
   if (const auto code = code_to_tell(e); code != errc{}) more["code"] = coterie::to_string(code);
+  if (e.earlier_entry != 0) more["id"] = e.earlier_entry;
   return complaint_with(e.what(), more);
 }
 

@@ -119,6 +119,9 @@ class kv_words : word_group {
     add_messages(s, "--append", step_.appends, "JOURNAL TYPE MESSAGE", "Append an entry to a journal");
     auto* enqueue = add_messages(s, "--enqueue", step_.entries, "QUEUE TYPE MESSAGE", "Add an entry to a queue");
     for (auto* option : add_entry_options(s, step_.item)) option->needs(enqueue);
+    s->add_flag("--skip-if-duplicate", step_.skips_duplicates,
+                "Skip the entries whose idempotency key is in use, instead of failing the whole transaction")
+        ->needs(enqueue);
     s->add_flag("--if-current", step_.if_current,
                 "Commit only if the fencing token of the queue entry being processed is still current");
     auto* complete = s->add_flag("--complete", step_.completes,

@@ -20,8 +20,8 @@ from ._core.services.plugins import Plugins, PluginSet
 from ._files import atomic_read, atomic_write
 from ._outcomes import Failure, FailureCause, Handled, PastAttempt
 from .errors import (
-    BadArgument, Busy, Closed, Error, Exists, Indeterminate, Limit, LockLost, NotAllowed, NotFound,
-    OtherRevision, StartFailed, Timeout, Unavailable)
+    BadArgument, Busy, Closed, DuplicateEntry, Error, Exists, Indeterminate, Limit, LockLost,
+    NotAllowed, NotFound, OtherRevision, StartFailed, Timeout, Unavailable)
 from .records import (
     Add, AddedEntry, Answer, Append, Asked, BrokenLink, CacheStats, Change, Committed, Complete,
     Consumer, DueRun, Duration, Enqueue, Entries, Entry, EntryFilter, EntryState, EntryStatus,
@@ -35,8 +35,9 @@ __version__ = "2.0.0"
 __all__ = [
     "Add", "AddedEntry", "Admin", "Answer", "Append", "Asked", "BadArgument", "Batch", "BrokenLink",
     "Busy", "Cache", "CacheStats", "CachedReference", "Change", "Channel", "Closed", "Cluster",
-    "Codec", "Committed", "Complete", "Config", "Consumer", "DueRun", "Duration", "Enqueue",
-    "Entries", "Entry", "EntryFilter", "EntryState", "EntryStatus", "Error", "Event", "Exists",
+    "Codec", "Committed", "Complete", "Config", "Consumer", "DueRun", "DuplicateEntry", "Duration",
+    "Enqueue", "Entries", "Entry", "EntryFilter", "EntryState", "EntryStatus", "Error", "Event",
+    "Exists",
     "Failure", "FailureCause", "FailureNotice", "Gap", "Guard", "Handled", "HealthCondition",
     "Hold", "Holder", "IfCurrent", "Indeterminate", "Index", "IndexFeed", "IndexProgress",
     "IndexRebuild", "Instance", "InstanceInfo", "InstanceState", "Invalidated", "Invalidation",

@@ -49,6 +49,15 @@ class Exists(Error):
     code = "exists"
 
 
+class DuplicateEntry(Exists):
+    """A transaction failed because an entry's idempotency key is in use. Nothing was changed."""
+
+    @property
+    def id(self) -> int:
+        """The id of the earlier entry that has the key."""
+        return int(self.problem["id"])
+
+
 class Busy(Error):
     """Someone else holds the requested lock, leadership or queue entry.
 
@@ -144,6 +153,8 @@ def error_of(problem: Mapping[str, Any]) -> Error:
                            {**problem, "code": "unavailable"})
     status = problem.get("status", 0)
     kind = _BY_CODE.get(problem.get("code", ""), _BY_STATUS.get(status, Error))
+    if kind is Exists and "id" in problem:
+        kind = DuplicateEntry
     if kind is Error and status >= 500:
         kind = Unavailable if problem.get("repeat") == "safe" else Indeterminate
     return kind(str(problem.get("detail") or problem.get("title")), problem)

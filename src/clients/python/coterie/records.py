@@ -187,10 +187,15 @@ class Touch:
 
 @dataclass(frozen=True)
 class Enqueue:
-    """A transaction operation that adds an entry to a queue."""
+    """A transaction operation that adds an entry to a queue.
+
+    If the item's idempotency key is in use, the transaction raises DuplicateEntry. With
+    `skip_if_duplicate`, it instead applies its other operations, and returns the earlier id.
+    """
 
     queue: str
     item: Union[NewTask, str, bytes]
+    skip_if_duplicate: bool = False
 
 
 @dataclass(frozen=True)

@@ -135,6 +135,7 @@ class Values(Service):
         Put, Remove, RemovePrefix, Add and Touch change keys. Enqueue and Append add entries to
         queues and journals. With Complete, a queue handler's changes are applied exactly once;
         Complete and IfCurrent raise LockLost if the task no longer belongs to the handler.
+        Enqueue raises DuplicateEntry if its idempotency key is in use, and nothing is changed.
 
         Returns the new revision and the result of the last operation. Raises OtherRevision, and
         changes nothing, unless each key in `if_revisions` has the given revision; 0 means that the

@@ -118,7 +118,8 @@ class FailureHooks:
         failure = FailedTask(id, entry.type, notice.cause, notice.attempt, error_text)
         call = hook._entry(_call_of(failure, message))
         committed = self._client.values.transact(
-            Enqueue(hook.queue, replace(call, traceparent=call.traceparent or entry.traceparent)),
+            Enqueue(hook.queue, replace(call, traceparent=call.traceparent or entry.traceparent),
+                    skip_if_duplicate=True),
             Complete(delivery))
         log.warning("%s has ended with the cause %r; its on_failure hook is task %s (%s:%d)",
                     label(entry), notice.cause, hook.name, hook.queue, committed.enqueued[0])

@@ -28,6 +28,7 @@ interface Details {
   key?: string | undefined;
   revision?: number;
   position?: number;
+  id?: number;
   retryAfterMs?: number | undefined;
   cause?: unknown;
 }
@@ -55,6 +56,11 @@ export class CoterieError extends Error {
   declare readonly revision?: number;
   /** The position of the error in an invalid cron expression. It is set if `code` is "bad_cron". */
   declare readonly position?: number;
+  /**
+   * The id of the earlier queue entry that has an idempotency key. It is set if a transaction fails
+   * with the code "exists".
+   */
+  declare readonly id?: number;
   /**
    * How long to wait before retrying. It is set if `code` is "limit" and the condition is
    * temporary.
@@ -92,9 +98,9 @@ export interface Problem extends Details {
 
 /** @internal */
 export function errorOf(problem: Problem, retryAfterMs?: number): CoterieError {
-  const { code, title, detail, repeat, status, remedy, key, revision, position } = problem;
+  const { code, title, detail, repeat, status, remedy, key, revision, position, id } = problem;
   if (problem.retryAfter !== undefined) retryAfterMs ??= 1_000 * problem.retryAfter;
-  const details = { repeat, status, remedy, key, revision, position, retryAfterMs };
+  const details = { repeat, status, remedy, key, revision, position, id, retryAfterMs };
   return new CoterieError(code, detail || title, details);
 }
 

@@ -40,13 +40,20 @@ export function transactionRequest(transaction: Partial<Transaction>): Request {
   const delivery = encodeDelivery({ ifCurrent, complete });
   const existing = [ifExists].flat().map((key) => ({ key, exists: true }));
   const conditions = existing.length > 0 ? [...rest.if ?? [], ...existing] : rest.if;
+  const fails = enqueue.some((entry) => entry.idempotencyKey && !entry.skipIfDuplicate);
+  // Without the header, entries are skipped anyway. A 1.3.0 node refuses the field.
+  const entries = enqueue.map(({ skipIfDuplicate, ...entry }) => ({
+    ...encodeEntry(entry),
+    skipIfDuplicate: fails && entry.idempotencyKey && skipIfDuplicate ? true : undefined,
+  }));
   const body = toJson({
     ...rest,
     if: conditions,
     then: then.map(encodeChange),
-    enqueue: enqueue.length > 0 ? enqueue.map(encodeEntry) : undefined,
+    enqueue: entries.length > 0 ? entries : undefined,
     append: append.length > 0 ? append : undefined,
     delivery,
   });
-  return { method: "POST", path: "transactions", body, returns: ["revision"] };
+  const headers: Request["headers"] = fails ? { "Coterie-If-Duplicate": "fail" } : {};
+  return { method: "POST", path: "transactions", headers, body, returns: ["revision"] };
 }

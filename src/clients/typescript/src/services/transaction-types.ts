@@ -26,8 +26,12 @@ export interface Transaction {
   ifExists?: string | readonly string[] | undefined;
   /** The operations to apply, in order. */
   then: Change[];
-  /** The entries to add to queues. */
-  enqueue?: (NewQueueEntry<Data> & { queue: string })[];
+  /**
+   * The entries to add to queues. If an entry's idempotency key is in use, the transaction fails
+   * with the code `exists`, and the error's `id` is that of the earlier entry. With
+   * `skipIfDuplicate`, it instead applies its other operations, and returns the earlier id.
+   */
+  enqueue?: (NewQueueEntry<Data> & { queue: string; skipIfDuplicate?: boolean | undefined })[];
   /** The entries to append to journals. */
   append?: (NewJournalEntry & { journal: string })[];
   /**

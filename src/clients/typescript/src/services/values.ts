@@ -306,8 +306,10 @@ export class Values {
       return this.#commit(transaction, options);
     }
     const { enqueue = [], ...rest } = copyOf(transaction);
-    return this.#chain.add(enqueue.map(({ queue, ...entry }) => [queue, entry]), (entries) => {
-      const changed = enqueue.map((one, i) => ({ ...entries[i] ?? one, queue: one.queue }));
+    const parts = enqueue.map(({ queue, skipIfDuplicate, ...entry }) =>
+      ({ entry, own: { queue, skipIfDuplicate } }));
+    return this.#chain.add(parts.map(({ entry, own }) => [own.queue, entry]), (entries) => {
+      const changed = parts.map(({ entry, own }, i) => ({ ...entries[i] ?? entry, ...own }));
       return this.#commit({ ...rest, enqueue: changed }, options);
     }, (outcome) => outcome.enqueued);
   }

@@ -1,4 +1,4 @@
-"""Converts the operations of a transaction into its request body."""
+"""Converts the operations of a transaction into its request's headers and body."""
 
 from __future__ import annotations
 
@@ -13,17 +13,24 @@ from .queue_codec import entry_json
 _OPS = {Put: "put", Remove: "remove", RemovePrefix: "remove_prefix", Add: "add", Touch: "touch"}
 
 
-def transaction_body(steps: Iterable[Step], entries: Iterable[NewTask],
-                     if_revisions: Mapping[str, int], if_exists: Iterable[str]) -> bytes:
+def encode_transaction(steps: Iterable[Step], entries: Iterable[NewTask],
+                       if_revisions: Mapping[str, int],
+                       if_exists: Iterable[str]) -> tuple[dict[str, str], bytes]:
     """`entries` has the item of each Enqueue, as the middleware has left it."""
+    headers: dict[str, str] = {}
+    skipping: list[Json] = []
     items = iter(entries)
     body: Json = {"if": [*({"key": key, "revision": n} for key, n in if_revisions.items()),
                          *({"key": key, "exists": True} for key in if_exists)],
                   "then": []}
     for step in steps:
         if isinstance(step, Enqueue):
-            entry = entry_json(next(items))
-            body.setdefault("enqueue", []).append({"queue": checked_name(step.queue), **entry})
+            entry = {"queue": checked_name(step.queue), **entry_json(next(items))}
+            body.setdefault("enqueue", []).append(entry)
+            if "key" in entry and step.skip_if_duplicate:
+                skipping.append(entry)
+            elif "key" in entry:
+                headers["Coterie-If-Duplicate"] = "fail"
         elif isinstance(step, Append):
             checked_name(step.journal)
             body.setdefault("append", []).append(json_of(step))
@@ -32,7 +39,10 @@ def transaction_body(steps: Iterable[Step], entries: Iterable[NewTask],
         else:
             checked_name(step.key)
             body["then"].append({"op": _OPS[type(step)], **json_of(step)})
-    return encoded(body)
+    if headers:  # Without the header, entries are skipped anyway. A 1.3.0 node refuses the field.
+        for entry in skipping:
+            entry["skip_if_duplicate"] = True
+    return headers, encoded(body)
 
 
 def _delivery_json(step: Complete | IfCurrent, earlier: Json | None) -> Json:

@@ -13,7 +13,7 @@ from ..common.middleware import Adding
 from ..common.shapes import as_bytes, as_text, checked_name, guarded, ms
 from ..transport.http import Request
 from .client import Client, Operation
-from .transactions import transaction_body
+from .transactions import encode_transaction
 
 
 def key_of(key: object) -> str:
@@ -57,8 +57,9 @@ def transact(client: Client, *steps: Step, if_revisions: Mapping[str, int] | Non
     existing = [if_exists] if isinstance(if_exists, str) else list(if_exists)
     entries = [(step.queue, step.item) for step in steps if isinstance(step, Enqueue)]
     with Adding(client.middleware, entries) as adding:
-        body = transaction_body(steps, adding.entries, if_revisions or {}, existing)
-        reply = (yield Request("POST", "transactions", query=guarded(guard), body=body)).json
+        headers, body = encode_transaction(steps, adding.entries, if_revisions or {}, existing)
+        reply = (yield Request("POST", "transactions", query=guarded(guard), headers=headers,
+                               body=body)).json
         adding.ids = reply.get("enqueued", ())
     return Committed(reply["revision"], reply["result"], tuple(reply.get("enqueued", ())),
                      tuple(reply.get("appended", ())))

@@ -17,6 +17,9 @@ final class Errors {
     }
     var cause = problem.getCause() instanceof Problem inner ? of(inner) : problem.getCause();
     var message = problem.getMessage();
+    if (problem.code().equals("exists") && problem.document().has("id")) {
+      return new DuplicateEntryException(message, problem.document().number("id"));
+    }
     return switch (problem.code()) {
       case "indeterminate" -> new IndeterminateException(message, cause);
       case "lock_lost" -> new LockLostException(message, cause);

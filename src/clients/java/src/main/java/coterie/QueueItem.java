@@ -18,6 +18,7 @@ public final class QueueItem {
   private static final Instant LATEST = Instant.parse("9999-12-31T23:59:59Z");
 
   private final Map<String, Object> members = new HashMap<>();
+  private boolean skipsIfDuplicate;
 
   public QueueItem(String message) {
     members.put("message", message);
@@ -61,10 +62,19 @@ public final class QueueItem {
 
   /**
    * Sets an idempotency key. Within the queue's deduplication window, adding an entry with the same
-   * key adds nothing and returns the original id.
+   * key adds nothing and returns the original id. A {@link Transaction} fails instead.
    */
   public QueueItem idempotencyKey(String key) {
     return with("key", key);
+  }
+
+  /**
+   * If true, a transaction in which this entry's idempotency key is in use applies its other
+   * operations and returns the original id, instead of throwing {@link DuplicateEntryException}.
+   */
+  public QueueItem skipIfDuplicate(boolean skips) {
+    skipsIfDuplicate = skips;
+    return this;
   }
 
   /** Sets the entry's group. Entries with the same group are processed one at a time. */
@@ -138,7 +148,11 @@ public final class QueueItem {
   QueueItem copy() {
     var copy = new QueueItem(message());
     copy.members.putAll(members);
-    return copy;
+    return copy.skipIfDuplicate(skipsIfDuplicate);
+  }
+
+  boolean skipsIfDuplicate() {
+    return skipsIfDuplicate;
   }
 
   /** Returns a modifiable copy of the entry's fields. */

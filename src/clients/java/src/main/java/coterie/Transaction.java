@@ -10,6 +10,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 
 /**
@@ -126,7 +127,10 @@ public final class Transaction {
     return enqueue(queue, new QueueItem(message));
   }
 
-  /** Adds an operation that adds an entry with options to a queue. */
+  /**
+   * Adds an operation that adds an entry with options to a queue. If its idempotency key is in use,
+   * the commit fails, unless you set {@link QueueItem#skipIfDuplicate}.
+   */
   public Transaction enqueue(String queue, QueueItem item) {
     entries.add(new Additions.Entry(Objects.requireNonNull(queue, "queue"), item.copy()));
     return this;
@@ -183,6 +187,7 @@ public final class Transaction {
    * result.
    *
    * @throws OtherRevisionException if a key does not have the expected revision
+   * @throws DuplicateEntryException if the idempotency key of a queue entry is in use
    * @throws LockLostException if the write has a {@link Guard} whose lock is no longer held, or a
    *     delivery that is no longer current
    */
@@ -213,6 +218,16 @@ public final class Transaction {
     }).toList();
   }
 
+  private void applyDuplicateRule(List<Map<String, Object>> enqueued, Request request) {
+    var keyed = IntStream.range(0, entries.size()).filter(i -> enqueued.get(i).containsKey("key"))
+        .boxed().collect(Collectors.partitioningBy(i -> entries.get(i).item().skipsIfDuplicate()));
+    // Without the header, entries are skipped anyway. A 1.3.0 node refuses the field.
+    if (!keyed.get(false).isEmpty()) {
+      request.header("Coterie-If-Duplicate", "fail");
+      keyed.get(true).forEach(i -> enqueued.get(i).put("skip_if_duplicate", true));
+    }
+  }
+
   private static Outcome outcomeOf(Response response) {
     var done = response.json();
     return new Outcome(done.number("revision"), done.number("result"), done.numbers("enqueued"),
@@ -221,8 +236,10 @@ public final class Transaction {
 
   private Request request(Additions additions) {
     var request = WriteOptions.guarded(new Request("POST", "transactions"), guard).exactlyOnce();
+    var enqueued = enqueued(additions);
+    applyDuplicateRule(enqueued, request);
     var body = new HashMap<String, Object>(Map.of("if", conditions, "then", changes,
-        "enqueue", enqueued(additions), "append", appends));
+        "enqueue", enqueued, "append", appends));
     if (!delivery.isEmpty()) {
       body.put("delivery", delivery);
     }
