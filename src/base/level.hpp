@@ -156,6 +156,8 @@ inline constexpr feature_level format_13 = 10;
 inline constexpr feature_level updated_jobs = 10;
 /// A catch_up of one hour differs from the default, and the run of a one-time job is never given up before it starts.
 inline constexpr feature_level late_jobs = 10;
+/// The TTL of a key also counts the time in which the cluster is down.
+inline constexpr feature_level counted_downtime = 10;
 /// An idempotency key that is in use can fail a transaction.
 inline constexpr feature_level failing_duplicates = 10;
 /// A node's farewell covers every invalidation that it has accepted.

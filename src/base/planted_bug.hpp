@@ -43,6 +43,8 @@ enum class planted_bug : std::uint8_t {
   open_group,                 ///< machine: an entry that failed lets the next of its group pass
   eager_worker,               ///< engine: the entries of a worker that was killed go to others at once
   late_end,               ///< engine: a read is confirmed though the log does not say yet that a value's end has come
+  paused_ttl,             ///< engine: the TTL of a key does not count the time in which the cluster is down
+  expiring_jump,          ///< engine: a jump of the clocks in a running cluster counts towards the TTL of a key
   half_step,              ///< machine: a step that fails keeps the changes before the one that could not be made
   forgotten_erase,        ///< engine: what was erased while a state was sent stays in it
   skipped_delay,          ///< machine: a lock that its holder did not release is granted again without its delay
@@ -68,7 +70,7 @@ enum class planted_bug : std::uint8_t {
   trusted_leave,         ///< engine: no cache is cleared for a member that has left, whatever it invalidated last
 };
 
-inline constexpr std::array<std::string_view, 56> planted_bug_names{"none",
+inline constexpr std::array<std::string_view, 58> planted_bug_names{"none",
                                                                     "double_vote",
                                                                     "commit_old_term",
                                                                     "early_ack",
@@ -101,6 +103,8 @@ inline constexpr std::array<std::string_view, 56> planted_bug_names{"none",
                                                                     "open_group",
                                                                     "eager_worker",
                                                                     "late_end",
+                                                                    "paused_ttl",
+                                                                    "expiring_jump",
                                                                     "half_step",
                                                                     "forgotten_erase",
                                                                     "skipped_delay",

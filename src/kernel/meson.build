@@ -20,6 +20,7 @@ sources = files(
   'leader/voters.cpp',
   'log/disk_queue.cpp',
   'log/disk_watch.cpp',
+  'log/downtime.cpp',
   'log/expiry.cpp',
   'log/healer.cpp',
   'log/key_ranges.cpp',

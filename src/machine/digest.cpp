@@ -43,6 +43,7 @@ void add_fields(digest_builder& d, const global_record& r) {
   if (!r.lead_zone.empty()) d.add('z', r.lead_zone);
   if (r.level >= level_with::safe_resends)
     d.add(r.keys_tracked_since, r.removed.last_journal_id, r.removed.forgotten_key);
+  if (r.downtime != milliseconds(0)) d.add('d', r.downtime);
 }
 
 void add_fields(digest_builder& d, const member_record& r) {

@@ -47,6 +47,8 @@ struct outlook {
 
   /// Returns `now` on the scale of turn::lived.
   wall_time lived(const global_record& g) const { return now - g.leapt - leapt; }
+  /// Returns `now` on the scale of turn::key_time().
+  wall_time key_time(const global_record& g) const { return lived(g) + g.downtime; }
   bool avoids(node_id n) const { return std::find(avoided.begin(), avoided.end(), n) != avoided.end(); }
   bool hears(session_epoch s) const {
     if (heard == nullptr) return true;

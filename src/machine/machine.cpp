@@ -19,6 +19,11 @@ void add_leap(global_record& g, milliseconds by) {
   g.leapt = std::clamp(g.leapt + by, g.last_stamp - last_stamp, g.last_stamp - first_stamp);
 }
 
+void add_downtime(global_record& g, milliseconds more) {
+  constexpr milliseconds longest = last_stamp - first_stamp;
+  g.downtime = std::min(g.downtime + std::clamp(more, milliseconds(0), longest), longest);
+}
+
 // The kind of a limit stays out of the state, which must be equal on all versions.
 answer refusal(const failure& f) { return {f.code, f.first, f.code == errc::limit ? 0 : f.second, f.message}; }
 
@@ -198,6 +203,7 @@ void foresee(global_record& g, const command& c) {
   if (const auto* x = get_if<set_time>(&c.body)) {
     g.last_stamp = std::clamp(x->now, first_stamp, last_stamp);
     add_leap(g, x->leap);
+    add_downtime(g, x->downtime);
   }
   if (const auto* x = get_if<raise_level>(&c.body); x != nullptr && x->level > g.level) {
     g.level = x->level;
@@ -211,6 +217,7 @@ answer machine::set(turn& t, const set_time& c) {
     for (const auto& s : services_) s.state->on_time_set_back(t, now);
   globals_.last_stamp = now;
   leap(c.leap);
+  add_downtime(globals_, c.downtime);
   return done();
 }
 

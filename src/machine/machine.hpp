@@ -57,6 +57,8 @@ class machine {
   const limits& max() const { return max_; }
   /// Returns turn::lived of the last command.
   wall_time lived() const { return globals_.last_stamp - globals_.leapt; }
+  /// Returns turn::key_time() of the last command.
+  wall_time key_time() const { return lived() + globals_.downtime; }
   const registry& who() const { return registry_; }
   const std::map<node_id, member_record>& members() const { return registry_.members(); }
   const std::map<session_epoch, session_record>& sessions() const { return registry_.sessions(); }

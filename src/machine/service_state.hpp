@@ -79,7 +79,7 @@ class service_state {
   virtual std::optional<std::string_view> removed_by(const command_body&) const { return std::nullopt; }
   virtual std::vector<std::string_view> subjects_of(const command_body& /*duty*/) const { return {}; }
   /// Readers go by the time of the last applied command. If data has expired since then, the leader appends
-  /// expiry_command() before it confirms a read. Times are on the scale of turn::lived.
+  /// expiry_command() before it confirms a read. Times are on the scale of turn::key_time().
   virtual std::optional<wall_time> expiry_after(wall_time) const { return std::nullopt; }
   virtual std::optional<command_body> expiry_command() const { return std::nullopt; }
   /// Returns the shortest TTL that the command gives to such data.

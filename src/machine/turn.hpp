@@ -43,6 +43,8 @@ struct turn {
 
   /// Returns the difference between the two time scales.
   milliseconds leapt() const { return stamp - lived; }
+  /// Returns the time by which the keys of the key-value store expire. Unlike `lived`, it includes downtime.
+  wall_time key_time() const { return lived + globals.downtime; }
   /// Returns the index to store with an idempotency key.
   log_index key_index() const { return level >= level_with::safe_resends ? index : log_index(); }
   grant_id grant() const { return grant_id(index.value + ahead); }

@@ -105,8 +105,11 @@ struct raise_level {
 struct set_time {
   wall_time now;
   milliseconds leap{0};  ///< by how much the time was set, of what is no passing of time; negative: back
-  static constexpr command_traits traits() {
-    return {level_with::time_corrections, sender::leader_only, effect::housekeeping, resubmit::if_asked, own_entry};
+  /// The cluster was down for this much of this leap, or of an earlier one that could not say so at its level.
+  milliseconds downtime{0};
+  command_traits traits() const {
+    const auto level = downtime == milliseconds(0) ? level_with::time_corrections : level_with::counted_downtime;
+    return {level, sender::leader_only, effect::housekeeping, resubmit::if_asked, own_entry};
   }
 };
 
@@ -190,6 +193,7 @@ struct global_record {
   /// trace.
   log_index keys_tracked_since{};
   removed_names removed{};
+  milliseconds downtime{0};  ///< The part of `leapt` in which the cluster was down: the sum of all set_time::downtime.
 
   static constexpr std::string_view key_classes = "g";
   bytes storage_key() const { return class_key('g'); }

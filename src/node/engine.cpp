@@ -37,6 +37,6 @@ engine::view engine::look() const {
           n.session.validity()};
 }
 
-wall_time engine::lived() const { return node_->replica ? node_->replica->lived() : wall_time(); }
+wall_time engine::key_time() const { return node_->replica ? node_->replica->key_time() : wall_time(); }
 
 }  // namespace coterie::engine

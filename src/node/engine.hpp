@@ -48,8 +48,8 @@ class engine {
     lease validity;
   };
   view look() const;
-  /// As replica::lived(); zero before the cluster is formed.
-  wall_time lived() const;
+  /// As replica::key_time(); zero before the cluster is formed.
+  wall_time key_time() const;
 
  private:
   std::unique_ptr<node> node_;

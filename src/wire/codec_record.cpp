@@ -26,6 +26,7 @@ void put(GlobalRecord::Builder b, const machine::global_record& v) {
   b.setKeysTrackedSince(v.keys_tracked_since.value);
   b.setRemovedJournalId(v.removed.last_journal_id);
   b.setRemovedKey(v.removed.forgotten_key.value);
+  b.setDowntime(v.downtime.count());
 }
 
 machine::global_record get(GlobalRecord::Reader r) {
@@ -42,7 +43,8 @@ machine::global_record get(GlobalRecord::Reader r) {
           r.getLastEntryId(),
           get_text(r.getLeadZone()),
           log_index(r.getKeysTrackedSince()),
-          {r.getRemovedJournalId(), log_index(r.getRemovedKey())}};
+          {r.getRemovedJournalId(), log_index(r.getRemovedKey())},
+          get_duration(r.getDowntime())};
 }
 
 void put(MemberRecord::Builder b, const machine::member_record& v) {

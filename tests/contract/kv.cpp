@@ -313,17 +313,17 @@ TEST_CASE("an end outlives its leader, and clocks that are set") {
   CHECK(w.value(leader + 1, "a") == "nothing");
 }
 
-TEST_CASE("an outage of all nodes stretches an end by itself, and not by the quiet time before it") {
+TEST_CASE("a TTL counts an outage of all nodes, and the quiet time before it") {
   step_nodes w(1);
   w.step(0, {{kv_action::put, "a", "1", 0, 100s}});
   w.run(65s);
   w.kill(0);
-  w.pass(1h);
+  w.pass(20s);
   w.restart(0);
   REQUIRE(w.run_until_active());
   const auto left = w.get(0, "a").values.at(0).left;
-  CHECK(left > 30s);
-  CHECK(left < 46s);
+  CHECK(left > 10s);
+  CHECK(left <= 15'001ms);
 }
 
 TEST_CASE("long values are read from the disk, also after a restart") {

@@ -19,7 +19,7 @@ void committed_log::after_step(std::size_t i) {
 }
 
 std::function<wall_time()> committed_log::lowest_time_from_now() const {
-  return [this, now = machine_.lived(), first = set_back_to_.size()] {
+  return [this, now = machine_.key_time(), first = set_back_to_.size()] {
     auto lowest = now;
     for (auto i = first; i < set_back_to_.size(); ++i) lowest = std::min(lowest, set_back_to_[i]);
     return lowest;
@@ -58,9 +58,9 @@ void committed_log::execute(const raft::entry& e) {
   for (const auto& c : *commands) {
     const auto* order = get_if<machine::order_job>(&c.body);
     const auto cancelled = order != nullptr && order->what == machine::job_order::cancel ? order->id : std::string();
-    const auto before = machine_.lived();
+    const auto before = machine_.key_time();
     const auto came = machine_.apply(e.index, e.term, c);
-    if (machine_.lived() < before) set_back_to_.push_back(machine_.lived());
+    if (machine_.key_time() < before) set_back_to_.push_back(machine_.key_time());
     const auto writes = machine_.take_writes();
     for (const auto& notify : told)
       notify({e.index, e.term, came, c.body, writes, came.result.ok() && !came.duplicate ? cancelled : ""});

@@ -18,6 +18,32 @@ constexpr duration long_alone = 30s;  // without a leader: then the log goes on 
 constexpr milliseconds late = 10s;    // no job is claimed later, when all is well
 }  // namespace
 
+time_checker::time_checker(world& w, committed_log& l) : world_(w), log_(l) {
+  l.told.emplace_back([this](const committed_log::item& x) { check_downtime(x); });
+  l.jumped.emplace_back([this] { outage_after_.reset(); });
+}
+
+void time_checker::on_start(std::size_t node) {
+  for (std::size_t i = 0; i < world_.size(); ++i)
+    if (i != node && world_.up(i)) return;
+  if (led_in_) outage_after_ = led_in_;
+}
+
+// read_ending() checks that keys expire by machine::key_time(). This checks how that time advances.
+void time_checker::check_downtime(const committed_log::item& x) {
+  const bool ends_outage = outage_after_ && x.term > *outage_after_;
+  if (ends_outage) outage_after_.reset();
+  const auto* set = get_if<machine::set_time>(&x.body);
+  if (set == nullptr || set->leap <= 0ms || log_.state().globals().level < level_with::counted_downtime) return;
+  if (ends_outage && set->downtime < set->leap)
+    world_.watch.violation(fmt::format("the TTLs of keys ignore an outage of {} ms", set->leap.count()));
+  // A node with a session has seen the cluster run since it started.
+  if (const auto leader = had_session_.find(x.term);
+      set->downtime > 0ms && leader != had_session_.end() && leader->second)
+    world_.watch.violation(
+        fmt::format("a jump of the clocks shortens the TTLs of keys by {} ms", set->downtime.count()));
+}
+
 /// A disk that was copied may run elsewhere than where it was made.
 std::optional<std::size_t> time_checker::place_of(node_id id) const {
   for (std::size_t i = 0; i < world_.size(); ++i)
@@ -51,6 +77,7 @@ void time_checker::after_step(std::size_t i) {
   // Released nodes go by one clock, and stamps never fall before the second level.
   if (log_.state().globals().level < 2 || (leads && outvoted(*r))) right_ = false;
   if (!leads) return;
+  had_session_.try_emplace(r->current_term(), bool(world_.node(i).look().session));
   allow_for_drift(*r);
   if (world_.now() - std::exchange(last_led_, world_.now()) > long_alone) trusted_from_ = world_.now() + way_back;
   // A time that is wrong already is set back only by clocks that the leader hears.

@@ -82,6 +82,7 @@ workload::workload(world& w)
     membership.on_start(i);
     caches.on_start(i);
     messages.on_start(i);
+    if (judges_time) time.on_start(i);
     on_node(i, 1ms, [this, i] { register_node(i); });
     on_node(i, world_.runners_late(i), [this, i] { offer_runner(i); });
     if (const auto it = asleep_.find(i); it != asleep_.end()) on_node(i, it->second, [this, i] { activate(i); });

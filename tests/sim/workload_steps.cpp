@@ -142,7 +142,7 @@ void workload::read_ending(std::size_t node, const std::string& key, const std::
     const auto v = world_.node(*leader).look();
     const auto it = kv_in(*v.machine).all().find(key);
     const bool is_over = it == kv_in(*v.machine).all().end() ? v.raft->applied() == v.raft->commit()
-                                                             : it->second.is_over(world_.node(*leader).lived());
+                                                             : it->second.is_over(world_.node(*leader).key_time());
     return v.raft->leader_ready() && is_over ? v.raft->current_term() : term_number();
   };
   // The leader only estimates the voters' clocks. If a correction takes its estimate back before the key's expiry, the
@@ -152,12 +152,13 @@ void workload::read_ending(std::size_t node, const std::string& key, const std::
     if (const auto leader = world_.leader()) {
       const auto& leading = world_.node(*leader);
       const auto& keys = kv_in(*leading.look().machine);
-      if (keys.find(key, leading.lived()) != nullptr && keys.find(key, leading.lived() + 1s) == nullptr) *term = {};
+      if (keys.find(key, leading.key_time()) != nullptr && keys.find(key, leading.key_time() + 1s) == nullptr)
+        *term = {};
     }
     return !*term || term.use_count() == 1;  // The read has ended if nothing else shares `term`.
   });
   read_value(node, key, [this, node, key, earliest, is_over_in, term](const auto& seen, std::uint64_t) {
-    if (seen.is_null() && world_.node(node).look().machine->lived() < earliest())
+    if (seen.is_null() && world_.node(node).look().machine->key_time() < earliest())
       world_.watch.violation(key + " is gone before its time");
     if (!seen.is_null() && *term && *term == is_over_in()) world_.watch.violation(key + " is seen after its end");
   });

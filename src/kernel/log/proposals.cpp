@@ -76,7 +76,14 @@ result<log_index> replica::propose(std::span<machine::command> commands) {
 
 /// For what is appended next, behind a correction if one is due.
 result<log_time::reading> replica::correct_time() {
-  auto r = time_.read(core_.voters_time(), ctx_.now);
+  const auto voters = core_.voters_time();
+  if (!voters && downtime_.is_measuring())
+    return fail(errc::unavailable, "the leader has not read the voters' clocks yet: try again");
+  auto r = time_.read(voters, ctx_.now);
+  if (const auto downtime = downtime_.due(r.correction); downtime > 0ms) {
+    if (!r.correction) r.correction = machine::set_time{r.stamp};
+    r.correction->downtime = downtime;
+  }
   if (!r.correction) return r;
   std::vector<machine::command> one(1);
   one[0].body = *r.correction;
@@ -111,7 +118,8 @@ result<log_index> replica::append(std::span<machine::command> all, wall_time sta
   auto first_index = core_.propose(std::move(entries.payloads), ctx_.now.steady, kind);
   if (!first_index) return first_index;
   proposals_.keep(std::move(entries.decoded), *first_index, core_.current_term());
-  note_ends(all, stamp);
+  const bool sets_ttl = note_ends(all, stamp);
+  downtime_.on_proposed(all, sets_ttl);
   removals_.note(all, core_.last_index(), machine_);
   const auto* correction = get_if<machine::set_time>(&all[0].body);
   if (raises != nullptr)

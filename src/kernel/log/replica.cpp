@@ -137,6 +137,7 @@ void replica::begin_to_lead() {
     });
   }
   time_.on_lead(core_.last_index(), g, ctx_.now);
+  downtime_.on_lead(g);
 }
 
 wall_time replica::lived() const {
@@ -152,6 +153,7 @@ machine::outlook replica::hears_nobody() {
 }
 
 bool replica::settle() {
+  if (core_.leader()) downtime_.on_leader(core_.leader_term());
   release_reads();
   auto r = core_.take();
   if (r.empty()) return work_off_backlog();
@@ -161,6 +163,7 @@ bool replica::settle() {
     const bool leads = core_.current_role() == raft::role::leader;
     if (!leads) {
       time_.on_follow();
+      downtime_.on_follow();
       ending_ = {};
       coming_ends_.clear();
       removals_ = {};
@@ -263,6 +266,7 @@ void replica::apply() {
       bool is_applied = false;
       ctx_.work_on({.entry = e.index, .term = e.term}, [&] { is_applied = apply_commands(e); });
       if (!is_applied) return;
+      downtime_.on_applied(e.term);
     }
     time_.on_applied(e.index, machine_.globals(), ctx_.now);
     work_done_ += e.payload.size() / bytes_per_work;

@@ -13,6 +13,7 @@
 #include "kernel/links.hpp"
 #include "kernel/log/comparison_marker.hpp"
 #include "kernel/log/disk_queue.hpp"
+#include "kernel/log/downtime.hpp"
 #include "kernel/log/held_reads.hpp"
 #include "kernel/log/log_time.hpp"
 #include "kernel/log/pending_removals.hpp"
@@ -80,6 +81,10 @@ class replica final : public disk_reader {
   }
   /// What machine::turn::lived would be now, as far as this node can tell.
   wall_time lived() const;
+  /// Returns what machine::turn::key_time() would be now, as far as this node can tell.
+  wall_time key_time() const;
+  /// Returns the state's key time, plus the downtime that this node's own clock suggests while the true one is unknown.
+  wall_time key_time_after_downtime() const;
   /// Returns the current log time, including its leaps.
   wall_time log_now() const { return time_.read(core_.voters_time(), ctx_.now).now; }
   /// Leader only, now and then: a log whose time is wrong gets the right one though nothing else is to be said.
@@ -158,6 +163,8 @@ class replica final : public disk_reader {
   void save_promises();
   void log_commit_index();
   result<log_time::reading> correct_time();
+  /// Returns true if the state counts downtime, and may lack some.
+  bool may_lack_downtime() const;
   result<log_index> append(std::span<machine::command>, wall_time stamp);
   bool has_budget() const;
   bool work_off_backlog();
@@ -181,7 +188,7 @@ class replica final : public disk_reader {
   void take_read(held_reads::read);
   void pass_read(const held_reads::read&);
   void release_reads();
-  void note_ends(std::span<const machine::command>, wall_time stamp);
+  bool note_ends(std::span<const machine::command>, wall_time stamp);
 
   context& ctx_;
   links& links_;
@@ -192,6 +199,7 @@ class replica final : public disk_reader {
   machine::machine machine_;
   machine::outlook look_ = hears_nobody();
   log_time time_;
+  downtime_meter downtime_{ctx_.opt->bug};
   pending_removals removals_;
   promises promises_;
   proposals proposals_{ctx_};
@@ -233,7 +241,7 @@ class replica final : public disk_reader {
   held_reads held_;
   struct timed_entry {
     log_index index;
-    wall_time lived;
+    wall_time key_time;
   };
   timed_entry ending_;                   ///< the last command that this leader has appended for held reads
   std::deque<timed_entry> coming_ends_;  ///< in entries that it has not applied; the first is the earliest

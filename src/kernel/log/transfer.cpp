@@ -211,6 +211,7 @@ void replica::on_state_written() {
   }
   restore(machine_, r.records, std::move(r.packed));
   time_.on_applied(r.meta.index, machine_.globals(), ctx_.now);
+  downtime_.on_applied(r.meta.term);
   saved_ = r.meta.index;
   applied_conf_ = r.meta.conf;
   core_.on_snapshot_installed(r.meta, ctx_.now.steady);

@@ -37,7 +37,7 @@ struct ValueRecord $C.custom {  # v, key of the kv store
   value @1 :Data;
   revision @2 :UInt64;
   owner @3 :UInt64;  # the session that it ends with; 0 = none
-  ends @4 :Int64;  # by the log's time without leaps; 0 = never
+  ends @4 :Int64;  # by the log's time without leaps, but with downtime; 0 = never
   apart @5 :UInt32;  # so many bytes are in a KvText, and none in `value`
 }
 

@@ -30,16 +30,16 @@ void kv_table::unlink(map::const_iterator it) {
   if (v.ends != wall_time()) timed_.erase({v.ends, key});
 }
 
-const kv_value* kv_table::find(std::string_view key, wall_time lived) const {
+const kv_value* kv_table::find(std::string_view key, wall_time now) const {
   const auto it = values_.find(key);
-  return it == values_.end() || it->second.is_over(lived) ? nullptr : &it->second;
+  return it == values_.end() || it->second.is_over(now) ? nullptr : &it->second;
 }
 
 // ---- changes -------------------------------------------------------------------------------------------------------
 
 answer kv_table::change(turn& t, change_kv&& c, std::uint64_t& revision) {
   auto it = values_.lower_bound(c.key);
-  const bool stored = it != values_.end() && it->first == c.key, over = stored && it->second.is_over(t.lived);
+  const bool stored = it != values_.end() && it->first == c.key, over = stored && it->second.is_over(t.key_time());
   const auto now = stored && !over ? it->second.revision : 0;
   if (c.expected && *c.expected != now && t.max.bug != planted_bug::blind_write) return done(now, 0);
   if (!c.value) {
@@ -56,7 +56,7 @@ answer kv_table::change(turn& t, change_kv&& c, std::uint64_t& revision) {
 
 std::optional<answer> kv_table::unmet(const turn& t, const std::vector<kv_condition>& conditions) const {
   for (std::size_t i = 0; i < conditions.size() && t.max.bug != planted_bug::blind_write; ++i) {
-    const auto* v = find(conditions[i].key, t.lived);
+    const auto* v = find(conditions[i].key, t.key_time());
     if (v != nullptr && conditions[i].revision == kv_condition::exists && t.level >= level_with::existence_conditions)
       continue;
     if (const auto now = v != nullptr ? v->revision : 0; now != conditions[i].revision)
@@ -142,19 +142,19 @@ void kv_table::remove(turn& t, map::iterator it, bool ended, std::uint64_t revis
 // ---- ends at a time ------------------------------------------------------------------------------------------------
 
 answer kv_table::end(turn& t, std::uint64_t& revision) {
-  const auto n = count_over(t.lived, ended_at_once);
+  const auto n = count_over(t.key_time(), ended_at_once);
   for (std::size_t i = 0; i < n; ++i) remove(t, values_.find(timed_.begin()->second), true, ++revision);
   return done(n);
 }
 
-std::size_t kv_table::count_over(wall_time lived, std::size_t most) const {
+std::size_t kv_table::count_over(wall_time now, std::size_t most) const {
   std::size_t n = 0;
-  for (auto it = timed_.begin(); it != timed_.end() && it->first <= lived && n < most; ++it) ++n;
+  for (auto it = timed_.begin(); it != timed_.end() && it->first <= now && n < most; ++it) ++n;
   return n;
 }
 
-std::optional<wall_time> kv_table::expiry_after(wall_time lived) const {
-  const auto it = timed_.lower_bound({lived + milliseconds(1), {}});
+std::optional<wall_time> kv_table::expiry_after(wall_time now) const {
+  const auto it = timed_.lower_bound({now + milliseconds(1), {}});
   return it == timed_.end() ? std::nullopt : std::optional(it->first);
 }
 

@@ -32,8 +32,8 @@ class kv_table final : public service_state {
   using map = std::map<std::string, row, std::less<>>;
   /// With those that are over.
   const map& all() const { return values_; }
-  /// Null when there is none, or when it is over.
-  const kv_value* find(std::string_view key, wall_time lived) const;
+  /// Null when there is none, or when it is over. All times here are on the scale of turn::key_time().
+  const kv_value* find(std::string_view key, wall_time now) const;
   /// Of all values, without their keys.
   std::uint64_t bytes() const { return value_bytes_; }
   /// Returns the size that counts against limits::kv_memory_bytes.
@@ -50,7 +50,7 @@ class kv_table final : public service_state {
   answer end(turn&, std::uint64_t& revision);
   static constexpr std::size_t ended_at_once = 500;
   /// How many values are over, counted up to `most`.
-  std::size_t count_over(wall_time lived, std::size_t most) const;
+  std::size_t count_over(wall_time now, std::size_t most) const;
 
   /// Removes what ends with the session, at most so many; to be called until it owns nothing.
   void end_session(turn&, session_epoch, std::size_t most, std::uint64_t& revision);
@@ -69,7 +69,7 @@ class kv_table final : public service_state {
   void recall_work(turn&, const session_end&) override {}
   void add_duties(const machine&, const outlook&, duty_plan&) const override;
   std::optional<wall_time> next_duty(const machine&, wall_time now) const override;
-  std::optional<wall_time> expiry_after(wall_time lived) const override;
+  std::optional<wall_time> expiry_after(wall_time now) const override;
   std::optional<command_body> expiry_command() const override { return end_kv{}; }
 
  private:

@@ -23,13 +23,13 @@ std::optional<std::int64_t> counter_in(std::string_view text) {
 
 const kv_value* kv_draft::find(const std::string& key) const {
   const auto it = keys_.find(key);
-  if (it == keys_.end()) return table_.find(key, turn_.lived);
+  if (it == keys_.end()) return table_.find(key, turn_.key_time());
   return it->second ? &*it->second : nullptr;
 }
 
 // A stamp is cut to its millisecond, and no value ends early by that.
 wall_time kv_draft::end_of(const kv_op& op) const {
-  return op.lasts == milliseconds(0) ? wall_time() : turn_.lived + op.lasts + milliseconds(1);
+  return op.lasts == milliseconds(0) ? wall_time() : turn_.key_time() + op.lasts + milliseconds(1);
 }
 
 result<std::int64_t> kv_draft::add(kv_op&& op) {
@@ -76,7 +76,7 @@ result<std::int64_t> kv_draft::remove_all(const kv_op& op) {
           errc::limit,
           fmt::format("a transaction can remove at most {} keys by prefix: remove the prefix in a separate call",
                       turn_.max.kv_keys_by_prefix));
-    n += keys_.try_emplace(it->first).second && !it->second.is_over(turn_.lived);
+    n += keys_.try_emplace(it->first).second && !it->second.is_over(turn_.key_time());
   }
   return n;
 }
@@ -116,7 +116,7 @@ std::optional<answer> kv_draft::lacks_room() const {
 void kv_draft::carry_out(std::uint64_t& revision) {
   auto& all = table_.values_;
   for (const auto& [key, v] : keys_)
-    if (const auto it = all.find(key); it != all.end() && it->second.is_over(turn_.lived))
+    if (const auto it = all.find(key); it != all.end() && it->second.is_over(turn_.key_time()))
       table_.remove(turn_, it, true, ++revision);
   const auto shared = revision + 1;
   for (auto& [key, v] : keys_) {

@@ -44,7 +44,7 @@ void kv_reads::get(call_id id, const wire::get_kv& g, const std::optional<wire::
   const auto is_in_memory = [&] {
     if (is_whole_list(g) && replica_->installing()) return false;  // It may need a view.
     const auto& m = replica_->machine();
-    const auto* v = g.prefix ? nullptr : kv_in(m).find(g.key, m.lived());
+    const auto* v = g.prefix ? nullptr : kv_in(m).find(g.key, m.key_time());
     return g.keys_only || (!g.prefix && (v == nullptr || v->apart == 0));
   };
   if ((waiting_.empty() && has_room()) || is_in_memory()) return serve(id, g, as_of);
@@ -96,19 +96,24 @@ void kv_reads::on_read(const read_done& r) {
 
 wall_time kv_reads::now() const {
   const auto& m = replica_->machine();
-  return kv_in(m).expiry_after(m.lived()) ? replica_->lived() : m.lived();
+  return kv_in(m).expiry_after(m.key_time()) ? replica_->key_time() : m.key_time();
 }
 
 void kv_reads::serve(call_id id, const wire::get_kv& g, const std::optional<wire::as_of>& as_of) {
   const auto& m = replica_->machine();
   const auto& all = kv_in(m).all();
-  kv_answer a(names_, m.lived(), now(), {{}, is_whole_list(g) ? max_page_keys : g.part.max}, g.keys_only);
+  kv_answer a(names_, m.key_time(), now(), {{}, is_whole_list(g) ? max_page_keys : g.part.max}, g.keys_only);
   a.list.revision = m.globals().revision;
   a.list.as_of = as_of;
   const auto fits = [&] { return g.max_bytes == 0 || a.size() <= g.max_bytes; };
   if (g.prefix) {
     add_keys(a, kv_in(m), g.key, g.part.after, fits);
   } else if (const auto it = all.find(g.key); it != all.end()) {
+    if (as_of && !it->second.is_over(m.key_time()) && it->second.is_over(replica_->key_time_after_downtime()))
+      return ctx_.refuse(id, errc::unavailable,
+                         fmt::format("the key '{}' may have expired while this node was down, and the node has not "
+                                     "reached a quorum since it started: try again, or use another node",
+                                     g.key));
     a.add(it->first, it->second);
   }
   if (!fits())
@@ -129,12 +134,12 @@ std::uint64_t kv_reads::open_view(bool keys_only) {
   const auto& m = replica_->machine();
   const auto view = ctx_.random.next() | 1;
   replica_->freeze(view);
-  views_[view] = {m.globals().revision, m.lived(), now(), ctx_.now.steady + wire::view_lifetime, keys_only};
+  views_[view] = {m.globals().revision, m.key_time(), now(), ctx_.now.steady + wire::view_lifetime, keys_only};
   return view;
 }
 
 kv_answer kv_reads::page_of(const wire::page_kv& p, const frozen& view) const {
-  kv_answer a(names_, view.lived, view.now, {{}, page_size(p.part)}, view.keys_only);
+  kv_answer a(names_, view.key_time, view.now, {{}, page_size(p.part)}, view.keys_only);
   a.list.revision = view.revision;
   a.list.view = p.view;
   return a;

@@ -35,7 +35,7 @@ class kv_reads final : public disk_reader {
   };
   struct frozen {
     std::uint64_t revision = 0;
-    wall_time lived, now;  // as kv_answer takes them
+    wall_time key_time, now;  // as kv_answer takes them
     instant until;
     bool keys_only = false;
     call_id list_call{};  // the latest call of a whole list, or zero for a listing that its caller paginates

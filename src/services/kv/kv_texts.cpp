@@ -15,15 +15,15 @@ constexpr std::size_t most_listed = 10'000, most_listed_bytes = 8u << 20;  // in
 constexpr std::size_t most_read_bytes = 32u << 20;                         // that the disk is asked for at a time
 }  // namespace
 
-kv_answer::kv_answer(const names& n, wall_time lived, wall_time now, const wire::page& part, bool keys_only)
+kv_answer::kv_answer(const names& n, wall_time key_time, wall_time now, const wire::page& part, bool keys_only)
     : names_(n),
-      lived_(lived),
+      key_time_(key_time),
       now_(now),
       most_(part.max == 0 ? most_listed : std::min<std::size_t>(part.max, most_listed)),
       keys_only_(keys_only) {}
 
 bool kv_answer::add(const std::string& key, const machine::kv_value& v) {
-  if (v.is_over(lived_)) {
+  if (v.is_over(key_time_)) {
     run_is_over_ = true;
     return true;
   }

@@ -21,8 +21,8 @@ namespace coterie::engine {
 /// An answer in the making. Its values come in the order of their keys.
 class kv_answer {
  public:
-  /// `lived`: as of that the values are shown, and their time that is left counts from `now`.
-  kv_answer(const names& n, wall_time lived, wall_time now, const wire::page& part, bool keys_only = false);
+  /// `key_time`: as of that the values are shown, and their time that is left counts from `now`.
+  kv_answer(const names& n, wall_time key_time, wall_time now, const wire::page& part, bool keys_only = false);
   /// False: the part is full, and says that there is more.
   bool add(const std::string& key, const machine::kv_value&);
   /// Returns the size that the response will have, including the values that are still on disk.
@@ -33,7 +33,7 @@ class kv_answer {
  private:
   friend class kv_texts;
   const names& names_;
-  wall_time lived_, now_;
+  wall_time key_time_, now_;
   std::size_t most_, bytes_ = 0;
   bool keys_only_;
   /// Places in the list that lack their value. The rows of one run follow each other on the disk.

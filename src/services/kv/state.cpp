@@ -24,15 +24,15 @@ void kv_table::release(turn& t, session_epoch epoch, bool) {
 }
 
 void kv_table::add_duties(const machine& m, const outlook& look, duty_plan& plan) const {
-  const auto now = look.lived(m.globals());
+  const auto now = look.key_time(m.globals());
   const auto over = count_over(now, max_ended_values);
   for (std::size_t n = 0; n < over; n += ended_at_once) plan.add(duty_stage::expiry, end_kv{});
-  if (over == 0 && now - m.lived() >= longest_unstamped && expiry_after(now)) plan.add(duty_stage::expiry, end_kv{});
+  if (over == 0 && now - m.key_time() >= longest_unstamped && expiry_after(now)) plan.add(duty_stage::expiry, end_kv{});
 }
 
 // Readers never see an expired value, so removing it can wait until the leader looks anyway, unless there are many.
 std::optional<wall_time> kv_table::next_duty(const machine& m, wall_time now) const {
-  if (count_over(now - m.globals().leapt, max_ended_values) < max_ended_values) return std::nullopt;
+  if (count_over(outlook(now).key_time(m.globals()), max_ended_values) < max_ended_values) return std::nullopt;
   return now + milliseconds(1);
 }
 

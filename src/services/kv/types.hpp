@@ -94,12 +94,12 @@ struct kv_value {
   std::string value;  ///< empty when it is apart
   std::uint64_t revision = 0;
   session_epoch owner{};    ///< it ends with that session; zero = with none
-  wall_time ends{};         ///< by turn::lived; zero = never
+  wall_time ends{};         ///< by turn::key_time(); zero = never
   std::uint32_t apart = 0;  ///< so many bytes are in a kv_text; 0 = it has none
 
   std::size_t size() const { return value.size() + apart; }
   /// Then it is gone for all, though it may not be removed yet.
-  bool is_over(wall_time lived) const { return ends != wall_time() && ends <= lived; }
+  bool is_over(wall_time now) const { return ends != wall_time() && ends <= now; }
 };
 
 inline bytes kv_record_key(std::string_view key) { return name_key('v', key); }

@@ -23,6 +23,7 @@ struct GlobalRecord {  # g: what there is once
   keysTrackedSince @13 :UInt64;
   removedJournalId @14 :UInt64;
   removedKey @15 :UInt64;
+  downtime @16 :Int64;  # how much of leapt the cluster was down
 }
 
 struct IdRange {

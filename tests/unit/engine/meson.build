@@ -13,6 +13,7 @@ sources = files(
   'comparisons_test.cpp',
   'departures_test.cpp',
   'disk_watch_test.cpp',
+  'downtime_test.cpp',
   'plugins_test.cpp',
   'end_test.cpp',
   'failure_modes_test.cpp',

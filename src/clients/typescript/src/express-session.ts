@@ -26,7 +26,7 @@ export interface SessionStoreOptions extends StoreOptions {
 
 type Callback<T = void> = (error: unknown, result?: T) => void;
 
-/** TTLs pause while the cluster is down, so a stored session also has an absolute expiry time. */
+/** Nodes of 1.3.0 pause TTLs during an outage, so a stored session also has its expiry time. */
 interface Stored {
   cookie?: { storeExpires?: number };
 }

@@ -45,7 +45,7 @@ function hasExpired(text: string): boolean {
   return /^\{"(value|expires)":/.test(text) && Number(expires) <= Date.now();
 }
 
-/** TTLs pause while the cluster is down, and Keyv 4 and 5 check the time only when they read. */
+/** Nodes of 1.3.0 pause TTLs in an outage, and Keyv 4 and 5 check the time only when they read. */
 function isLive(text: string | undefined): boolean {
   return text !== undefined && !hasExpired(text);
 }

@@ -23,7 +23,7 @@ _EXPIRES = "_coterie_expires"
 class SessionStore(SessionBase):
     """Stores each session as a key with a TTL, under the setting COTERIE_SESSION_PREFIX.
 
-    A TTL pauses while the cluster is down, so each session also stores its time of expiry.
+    Nodes of 1.3.0 pause TTLs during an outage, so each session also stores its time of expiry.
 
     If the cluster is unreachable, calls raise `coterie.Error` instead of logging the user out.
     """
