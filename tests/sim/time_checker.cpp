@@ -24,6 +24,7 @@ time_checker::time_checker(world& w, committed_log& l) : world_(w), log_(l) {
 }
 
 void time_checker::on_start(std::size_t node) {
+  started_[node] = world_.now();
   for (std::size_t i = 0; i < world_.size(); ++i)
     if (i != node && world_.up(i)) return;
   if (led_in_) outage_after_ = led_in_;
@@ -37,9 +38,7 @@ void time_checker::check_downtime(const committed_log::item& x) {
   if (set == nullptr || set->leap <= 0ms || log_.state().globals().level < level_with::counted_downtime) return;
   if (ends_outage && set->downtime < set->leap)
     world_.watch.violation(fmt::format("the TTLs of keys ignore an outage of {} ms", set->leap.count()));
-  // A node with a session has seen the cluster run since it started.
-  if (const auto leader = had_session_.find(x.term);
-      set->downtime > 0ms && leader != had_session_.end() && leader->second)
+  if (const auto max = max_downtime_.find(x.term); max != max_downtime_.end() && set->downtime > max->second)
     world_.watch.violation(
         fmt::format("a jump of the clocks shortens the TTLs of keys by {} ms", set->downtime.count()));
 }
@@ -77,7 +76,9 @@ void time_checker::after_step(std::size_t i) {
   // Released nodes go by one clock, and stamps never fall before the second level.
   if (log_.state().globals().level < 2 || (leads && outvoted(*r))) right_ = false;
   if (!leads) return;
-  had_session_.try_emplace(r->current_term(), bool(world_.node(i).look().session));
+  // A node with a session has seen the cluster run since it started. The factor allows for drift.
+  const bool has_session = bool(world_.node(i).look().session);
+  max_downtime_.try_emplace(r->current_term(), has_session ? 2 * (world_.now() - started_[i]) : duration::max());
   allow_for_drift(*r);
   if (world_.now() - std::exchange(last_led_, world_.now()) > long_alone) trusted_from_ = world_.now() + way_back;
   // A time that is wrong already is set back only by clocks that the leader hears.

@@ -38,7 +38,9 @@ class time_checker {
   bool right_ = false;  ///< it has found back
   term_number led_in_{};
   std::optional<term_number> outage_after_;  ///< The last term before an outage that no command has followed yet.
-  std::map<term_number, bool> had_session_;  ///< Whether each term's leader had a session when it was elected.
+  std::map<std::size_t, virtual_time> started_;
+  /// The most downtime that each term's leader may record.
+  std::map<term_number, duration> max_downtime_;
 };
 
 }  // namespace coterie::sim

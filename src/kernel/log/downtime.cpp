@@ -11,11 +11,20 @@ void downtime_meter::on_leader(term_number term) {
 // A leader records any downtime before its first command. Entries of earlier terms may precede the outage.
 void downtime_meter::on_applied(term_number term) { has_resumed_ |= first_term_ && term >= *first_term_; }
 
-bool downtime_meter::is_measuring() const { return !has_resumed_ && log_ && !log_->has_proposed; }
+// A shorter wait causes no leap, because clocks may differ by a second.
+void downtime_meter::on_lead(const machine::global_record& end_of_log, milliseconds waited) {
+  log_ = {end_of_log.level, false, end_of_log.downtime, waited > std::chrono::seconds(1) ? waited : milliseconds(0)};
+}
+
+bool downtime_meter::is_measuring() const {
+  return log_ && !log_->has_proposed && (!has_resumed_ || log_->waited > milliseconds(0));
+}
 
 std::chrono::milliseconds downtime_meter::downtime_in(const machine::set_time& correction) const {
-  const bool counts = (is_measuring() && bug_ != planted_bug::paused_ttl) || bug_ == planted_bug::expiring_jump;
-  return counts ? std::max(correction.leap, milliseconds(0)) : milliseconds(0);
+  const auto leap = std::max(correction.leap, milliseconds(0));
+  if (bug_ == planted_bug::expiring_jump) return leap;
+  if (bug_ == planted_bug::paused_ttl || !is_measuring()) return milliseconds(0);
+  return has_resumed_ ? std::min(leap, log_->waited) : leap;
 }
 
 std::chrono::milliseconds downtime_meter::due(const std::optional<machine::set_time>& correction) const {

@@ -1,6 +1,6 @@
 // Distinguishes the time in which the cluster was down from a jump of its clocks (docs/internals/consensus.md 1.11).
-// Both appear to a leader as a leap of log time. The leap is downtime only if the cluster has stamped no command since
-// this node started.
+// Both appear to a leader as a leap of log time. The leap is downtime if the cluster has stamped no command since this
+// node started, or as far as this node's boot clock has measured it.
 #pragma once
 
 #include <chrono>
@@ -29,12 +29,13 @@ class downtime_meter {
   bool is_unknown() const { return !has_resumed_; }
 
   // ---- on the leader only ----
-  /// `end_of_log` has the globals after the last entry, which may not be applied yet.
-  void on_lead(const machine::global_record& end_of_log) { log_ = {end_of_log.level, end_of_log.downtime}; }
+  /// `end_of_log` has the globals after the last entry, which may not be applied yet. Log time resumes from that
+  /// entry's stamp, which discards the time that this node has `waited` for a quorum since.
+  void on_lead(const machine::global_record& end_of_log, milliseconds waited);
   void on_follow() { log_.reset(); }
   /// The commands were appended. `sets_ttl` says whether any of them gives a key a TTL.
   void on_proposed(std::span<const machine::command>, bool sets_ttl);
-  /// Returns true if a leap before this leader's next command would be downtime.
+  /// Returns true if a leap before this leader's next command may be downtime.
   bool is_measuring() const;
   /// Returns the downtime to record before the next command, given the correction of log time that is due.
   milliseconds due(const std::optional<machine::set_time>& correction) const;
@@ -44,10 +45,10 @@ class downtime_meter {
  private:
   struct leader_log {
     feature_level level = first_level;
-    milliseconds downtime{0};
+    bool has_proposed = false;
+    milliseconds downtime{0}, waited{0};
     /// The downtime that waits for its feature level. A new TTL cancels it, because that key would expire early.
     milliseconds postponed{0};
-    bool has_proposed = false;
   };
   milliseconds downtime_in(const machine::set_time&) const;
 

@@ -13,12 +13,15 @@ wall_time replica::key_time() const {
 }
 
 bool replica::may_lack_downtime() const {
-  return downtime_.is_unknown() && machine_.globals().level >= level_with::counted_downtime;
+  const auto& applied = machine_.globals();
+  return applied.level >= level_with::counted_downtime &&
+         (downtime_.is_unknown() || downtime_.is_measuring() || downtime_.logged() > applied.downtime);
 }
 
 wall_time replica::key_time_after_downtime() const {
   const auto last = machine_.globals().last_stamp;
-  return machine_.key_time() + ((may_lack_downtime() ? std::max(ctx_.now.wall, last) : last) - last);
+  if (!downtime_.is_unknown() || !may_lack_downtime()) return machine_.key_time();
+  return machine_.key_time() + (std::max(ctx_.now.wall, last) - last);
 }
 
 void replica::read_index(std::uint64_t id) { take_read(id); }

@@ -136,8 +136,9 @@ void replica::begin_to_lead() {
       removals_.note(*commands, i, machine_);
     });
   }
+  const auto measured = key_time();
   time_.on_lead(core_.last_index(), g, ctx_.now);
-  downtime_.on_lead(g);
+  downtime_.on_lead(g, measured - (lived() + g.downtime));
 }
 
 wall_time replica::lived() const {

@@ -101,14 +101,20 @@ TEST_CASE("downtime: a jump after the restart expires nothing, even during an el
 
 TEST_CASE("downtime: a loss of the quorum counts once, whether a restarted or a running node leads afterwards") {
   expiring_nodes w(3);
-  w.kill(1);
-  w.kill(2);
+  const auto running = w.leader().value(), second = (running + 1) % 3, third = (running + 2) % 3;
+  w.kill(second);
+  w.kill(third);
+  w.call(running, wire::set_kv{{"uncommitted", "v"}});
   w.run(2s);
   w.pass(5min);
-  w.restart(1);
-  if (GENERATE(false, true)) w.cut(0);
-  w.restart(2);
-  CHECK(w.minutes_left("short", 1) == 10);
+  if (GENERATE(false, true)) {
+    w.cut(running);
+    w.restart(third);
+  } else if (GENERATE(false, true)) {
+    for (std::size_t i = 0; i < w.size(); ++i) w.set_wall(i, 72h);  // The running node can tell this from the outage.
+  }
+  w.restart(second);
+  CHECK(w.minutes_left("short", second) == 10);
 }
 
 TEST_CASE("downtime: a restarted node without a quorum refuses a stale read of a key that may have expired") {
