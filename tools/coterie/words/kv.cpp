@@ -119,9 +119,15 @@ class kv_words : word_group {
     add_messages(s, "--append", step_.appends, "JOURNAL TYPE MESSAGE", "Append an entry to a journal");
     auto* enqueue = add_messages(s, "--enqueue", step_.entries, "QUEUE TYPE MESSAGE", "Add an entry to a queue");
     for (auto* option : add_entry_options(s, step_.item)) option->needs(enqueue);
+    auto* key = s->add_option("--idempotency-key", step_.item.key,
+                              "Give every enqueued entry this key, and fail without any change if its queue has "
+                              "already seen the key within its deduplication window")
+                    ->type_name("KEY")
+                    ->check(not_empty())
+                    ->needs(enqueue);
     s->add_flag("--skip-if-duplicate", step_.skips_duplicates,
                 "Skip the entries whose idempotency key is in use, instead of failing the whole transaction")
-        ->needs(enqueue);
+        ->needs(key);
     s->add_flag("--if-current", step_.if_current,
                 "Commit only if the fencing token of the queue entry being processed is still current");
     auto* complete = s->add_flag("--complete", step_.completes,
