@@ -1,6 +1,7 @@
 #include "sim/time_checker.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -34,11 +35,15 @@ void time_checker::on_start(std::size_t node) {
 void time_checker::check_downtime(const committed_log::item& x) {
   const bool ends_outage = outage_after_ && x.term > *outage_after_;
   if (ends_outage) outage_after_.reset();
+  if (log_.state().globals().level < level_with::counted_downtime || holds_alternative<machine::raise_level>(x.body))
+    return;
+  // Only a leader's first command at this level may record downtime.
+  const auto max = std::exchange(max_downtime_.try_emplace(x.term, duration::max()).first->second, duration::zero());
   const auto* set = get_if<machine::set_time>(&x.body);
-  if (set == nullptr || set->leap <= 0ms || log_.state().globals().level < level_with::counted_downtime) return;
+  if (set == nullptr || set->leap <= 0ms) return;
   if (ends_outage && set->downtime < set->leap)
     world_.watch.violation(fmt::format("the TTLs of keys ignore an outage of {} ms", set->leap.count()));
-  if (const auto max = max_downtime_.find(x.term); max != max_downtime_.end() && set->downtime > max->second)
+  if (set->downtime > max)
     world_.watch.violation(
         fmt::format("a jump of the clocks shortens the TTLs of keys by {} ms", set->downtime.count()));
 }
