@@ -25,7 +25,7 @@ def encode_transaction(steps: Iterable[Step], entries: Iterable[NewTask],
                   "then": []}
     for step in steps:
         if isinstance(step, Enqueue):
-            entry = {"queue": checked_name(step.queue), **entry_json(next(items))}
+            entry: Json = {"queue": checked_name(step.queue), **entry_json(next(items))}
             body.setdefault("enqueue", []).append(entry)
             if "key" in entry and step.skip_if_duplicate:
                 skipping.append(entry)
