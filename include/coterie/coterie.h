@@ -494,8 +494,8 @@ coterie_call* coterie_job_get(coterie_node*, const char* id);
 /* Transfers the definition from a completed coterie_job_get() call to the caller, who can change and schedule it.
  * Unlike the items, it preserves the types of parameters. Returns NULL if the call holds no definition. */
 coterie_job* coterie_call_take_job(coterie_call*);
-/* Removes a job. The result number is 1 if it existed, and otherwise 0. A run in progress continues, and can overlap
- * with a new job that has this id. */
+/* Removes a job. The result number is 1 if it existed, and otherwise 0. A run in progress continues, and counts as
+ * the previous run of a new job that has this id. */
 coterie_call* coterie_job_unschedule(coterie_node*, const char* id);
 /* These pause and resume a job's schedule. The result number is 1 if its state changed, and otherwise 0. */
 coterie_call* coterie_job_pause(coterie_node*, const char* id);
@@ -504,6 +504,8 @@ coterie_call* coterie_job_resume(coterie_node*, const char* id);
 coterie_call* coterie_job_run_now(coterie_node*, const char* id);
 /* Asks the job's active runs to stop and discards its waiting runs. The result number is how many runs there were. */
 coterie_call* coterie_job_cancel(coterie_node*, const char* id);
+/* Cancels the job's runs, and records them as aborted immediately, so that later runs can overlap with their code. */
+coterie_call* coterie_job_abandon(coterie_node*, const char* id);
 /* Lists the jobs of `runner`, or all jobs if it is NULL. In each item, `name` is the job's id, `value` is its runner,
  * `number` is the time of its next run (0 if there is none), and `more` is 1 if it is paused. */
 coterie_call* coterie_job_list(coterie_node*, const char* runner);

@@ -317,8 +317,8 @@ class [[gnu::visibility("default")]] job_service {
   std::string schedule_job(const job_config&, std::error_code&);
   std::string schedule_job(const job_config&, const job_options&);
   std::string schedule_job(const job_config&, const job_options&, std::error_code&);
-  /// Removes a job from the cluster. Returns false if it does not exist. A run in progress continues, and can
-  /// overlap with a new job that has this id. To update a job, schedule it with if_exists::replace instead.
+  /// Removes a job from the cluster. Returns false if it does not exist. A run in progress continues, and counts as
+  /// the previous run of a new job that has this id. To update a job, schedule it with if_exists::replace instead.
   bool unschedule(std::string_view id);
   bool unschedule(std::string_view id, std::error_code&);
 
@@ -335,10 +335,15 @@ class [[gnu::visibility("default")]] job_service {
   /// with errc::no_runner if no active node has registered the job's callback.
   bool run_now(std::string_view id);
   bool run_now(std::string_view id, std::error_code&);
-  /// Asks the job's active runs to stop and discards its waiting runs. Returns the number of runs affected. Fails with
-  /// errc::not_found if the job does not exist.
+  /// Asks the job's active runs to stop and discards its waiting runs. Returns the number of runs affected. A run stays
+  /// active until its callback returns. Fails with errc::not_found if the job does not exist, unless it was removed and
+  /// still has a run.
   std::size_t cancel(std::string_view id);
   std::size_t cancel(std::string_view id, std::error_code&);
+  /// Works like cancel(), but records the active runs as outcome::aborted immediately. Use it for a callback that
+  /// hangs: later runs can then overlap with that callback, which occupies its thread until it returns.
+  std::size_t abandon(std::string_view id);
+  std::size_t abandon(std::string_view id, std::error_code&);
 
   /// Returns a job's configuration and status, or nullopt if the job does not exist. The read is linearizable. If a
   /// run_mode::local job on this node has the same id as a cluster-wide job, the local job is returned.
@@ -385,6 +390,7 @@ class [[gnu::visibility("default")]] job_service {
   async_call<bool> async_resume(std::string_view id);
   async_call<bool> async_run_now(std::string_view id);
   async_call<std::size_t> async_cancel(std::string_view id);
+  async_call<std::size_t> async_abandon(std::string_view id);
   async_call<std::optional<job_details>> async_details(std::string_view id) const;
   async_call<std::optional<wall_time>> async_last_success(std::string_view id) const;
   async_call<std::vector<job_details>> async_jobs(std::string_view of_runner = {}) const;
@@ -418,6 +424,7 @@ class [[gnu::visibility("default")]] job_service {
   auto async_resume(std::string_view id, auto token) { return async_resume(id)(std::move(token)); }
   auto async_run_now(std::string_view id, auto token) { return async_run_now(id)(std::move(token)); }
   auto async_cancel(std::string_view id, auto token) { return async_cancel(id)(std::move(token)); }
+  auto async_abandon(std::string_view id, auto token) { return async_abandon(id)(std::move(token)); }
   auto async_details(std::string_view id, auto token) const { return async_details(id)(std::move(token)); }
   auto async_last_success(std::string_view id, auto token) const { return async_last_success(id)(std::move(token)); }
   auto async_jobs(detail::token_but<std::string_view> auto token) const { return async_jobs()(std::move(token)); }

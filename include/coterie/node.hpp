@@ -127,9 +127,9 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// 2. accepting_requests() becomes false. Running jobs and bound_executor() tasks have up to `drain` to finish,
   ///    but new locks are refused with errc::passive. A queue entry whose handler throws that error is requeued, and a
   ///    run with job_config::rerun_if_lost that fails is repeated.
-  /// 3. The node loses its locks and asks the remaining jobs to stop. A job that is still running 2 s later is recorded
-  ///    as aborted, unless it has job_config::rerun_if_lost set. Queue handlers are also asked to stop, and keep
-  ///    their entries until they return. The call waits for them for at most one session TTL.
+  /// 3. The node loses its locks and asks the remaining jobs to stop. The call waits 2 s for them, and a run that
+  ///    continues stays active until it returns. Queue handlers are also asked to stop, and keep their entries until
+  ///    they return. The call waits for them for at most one session TTL.
   ///
   /// The call also waits up to 5 s until the on_state() callbacks have been notified of `passivating` and `passive`. If
   /// those callbacks can run only on the calling thread, this wait is limited to 100 ms.

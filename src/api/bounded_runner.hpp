@@ -10,11 +10,11 @@
 
 namespace coterie::detail {
 
-/// Unlike the run's own token, `cancelled` is triggered only by an explicit cancellation.
-using cancellable_runner = std::function<job_result(const job_run&, const std::stop_token& cancelled)>;
+/// Unlike the run's own token, `abandoned` is triggered only when the run is abandoned.
+using cancellable_runner = std::function<job_result(const job_run&, const std::stop_token& abandoned)>;
 
-/// Works like job_service::register_runner(), for a callback that always returns within a bounded time after an
-/// explicit cancellation. A cancelled run therefore stays active until the callback returns.
+/// Works like job_service::register_runner(), for a callback that always returns within a bounded time after a stop
+/// request. A stopping node therefore keeps the run active for as long as it can.
 subscription register_bounded_runner(const job_service&, std::string_view key, cancellable_runner);
 
 }  // namespace coterie::detail

@@ -90,14 +90,14 @@ class runner_entry final : public subscription_state, public std::enable_shared_
  private:
   struct one_run {
     std::string job;
-    std::stop_source stop, cancellation;
+    std::stop_source stop, abandonment;
     std::uint64_t watch = 0;
     std::thread::id by{};  ///< none until it has begun
   };
 
   void on(const wire::response& r) {
     if (const auto* run = get_if<wire::run_job>(&r)) return begin(*run);
-    if (const auto* stop = get_if<wire::stop_job>(&r)) return end(stop->fence, stop->cancelled_explicitly);
+    if (const auto* stop = get_if<wire::stop_job>(&r)) return end(stop->fence, stop->abandoned);
     if (!holds_alternative<failure>(r)) return;
     std::vector<std::uint64_t> all;
     {
@@ -138,7 +138,7 @@ class runner_entry final : public subscription_state, public std::enable_shared_
   }
 
   /// One that waits for a thread does not begin: another node gets it at once.
-  void end(std::uint64_t fence, bool is_cancellation = false) {
+  void end(std::uint64_t fence, bool is_abandoned = false) {
     std::uint64_t watch = 0;
     std::optional<machine::finish_run> unbegun;
     {
@@ -146,7 +146,7 @@ class runner_entry final : public subscription_state, public std::enable_shared_
       const auto it = runs_.find(fence);
       if (it == runs_.end()) return;
       watch = it->second.watch;
-      if (is_cancellation) it->second.cancellation.request_stop();
+      if (is_abandoned) it->second.abandonment.request_stop();
       if (it->second.by == std::thread::id{}) {
         unbegun = not_begun(it->second.job, fence);
         runs_.erase(it);  // under the same lock, so that execute() cannot start a run that is reported as unstarted
@@ -167,17 +167,17 @@ class runner_entry final : public subscription_state, public std::enable_shared_
 
   void execute(job_run& run) {
     bool told = false;
-    std::stop_token cancelled;
+    std::stop_token abandoned;
     {
       const std::scoped_lock lock(mutex_);
       const auto it = runs_.find(run.fence);
       if (it == runs_.end()) return;
       told = closed_;
-      cancelled = it->second.cancellation.get_token();
+      abandoned = it->second.abandonment.get_token();
       if (!told) it->second.by = std::this_thread::get_id();
     }
     // One that waited for a thread until the node stopped, or its lease was over, does not begin.
-    if (!told) tell(run.stop.stop_requested() ? not_begun(run.job, run.fence) : result_of(run, cancelled));
+    if (!told) tell(run.stop.stop_requested() ? not_begun(run.job, run.fence) : result_of(run, abandoned));
     forget(run.fence);
   }
 
@@ -193,10 +193,10 @@ class runner_entry final : public subscription_state, public std::enable_shared_
     node_->watch().remove(watch);
   }
 
-  machine::finish_run result_of(job_run& run, const std::stop_token& cancelled) {
+  machine::finish_run result_of(job_run& run, const std::stop_token& abandoned) {
     const auto began = std::chrono::steady_clock::now();
     run.started = wall_now();
-    auto r = call(run, cancelled);
+    auto r = call(run, abandoned);
     const auto took = std::chrono::duration_cast<ms>(std::chrono::steady_clock::now() - began);
     return {run.job, run.fence, to_machine(r.what), std::move(r.message), run.started, took, std::move(r.output)};
   }
@@ -211,9 +211,9 @@ class runner_entry final : public subscription_state, public std::enable_shared_
     return r;
   }
 
-  job_result call(const job_run& run, const std::stop_token& cancelled) try {
+  job_result call(const job_run& run, const std::stop_token& abandoned) try {
     try {
-      return run_(run, cancelled);
+      return run_(run, abandoned);
     } catch (const std::exception& e) {
       return failed_by_exception(run, e.what());
     } catch (...) {
@@ -476,6 +476,12 @@ std::size_t job_service::cancel(std::string_view id) {
 std::size_t job_service::cancel(std::string_view id, std::error_code& ec) {
   return or_code(core_->node->calls.wait_for(detail::order<std::size_t>(id, machine::job_order::cancel)), ec);
 }
+std::size_t job_service::abandon(std::string_view id) {
+  return or_throw(core_->node->calls.wait_for(detail::order<std::size_t>(id, machine::job_order::abandon)));
+}
+std::size_t job_service::abandon(std::string_view id, std::error_code& ec) {
+  return or_code(core_->node->calls.wait_for(detail::order<std::size_t>(id, machine::job_order::abandon)), ec);
+}
 std::optional<job_details> job_service::details(std::string_view id) const {
   return or_throw(core_->node->calls.wait_for(detail::find_job(id)));
 }
@@ -549,6 +555,9 @@ async_call<bool> job_service::async_run_now(std::string_view id) {
 }
 async_call<std::size_t> job_service::async_cancel(std::string_view id) {
   return not_waiting(core_->node, detail::order<std::size_t>(id, machine::job_order::cancel));
+}
+async_call<std::size_t> job_service::async_abandon(std::string_view id) {
+  return not_waiting(core_->node, detail::order<std::size_t>(id, machine::job_order::abandon));
 }
 async_call<std::optional<job_details>> job_service::async_details(std::string_view id) const {
   return not_waiting(core_->node, detail::find_job(id));

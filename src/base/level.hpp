@@ -123,7 +123,7 @@ inline constexpr feature_level confirmed_timeouts = 7;
 inline constexpr feature_level failure_notices = 7;
 /// A worker can replace the handler timeout and the number of attempts of an entry that it has received.
 inline constexpr feature_level delivery_options = 7;
-/// A job run that ignores an explicit cancellation is aborted.
+/// A job run records whether it was cancelled explicitly.
 inline constexpr feature_level aborted_cancellations = 7;
 /// Replacing a job keeps its next time unless its schedule changes.
 inline constexpr feature_level kept_next_times = 7;
@@ -160,6 +160,8 @@ inline constexpr feature_level late_jobs = 10;
 inline constexpr feature_level counted_downtime = 10;
 /// An idempotency key that is in use can fail a transaction.
 inline constexpr feature_level failing_duplicates = 10;
+/// The runs of a removed job still block its id, and an operator can abandon a run.
+inline constexpr feature_level lingering_runs = 10;
 /// A node's farewell covers every invalidation that it has accepted.
 inline constexpr feature_level exact_farewells = 10;
 }  // namespace level_with

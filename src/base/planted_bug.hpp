@@ -59,8 +59,8 @@ enum class planted_bug : std::uint8_t {
   paused_schedule,       ///< machine: an outage postpones an entry's not_before time
   moving_past,           ///< machine: an entry does not record when its events happened, so an outage moves them
   unchecked_founders,    ///< swim: an expected founder promises a ballot of other nodes than it sees
-  requeuing_drain,       ///< engine: a drain requeues the entry of a client's handler that is still running
   dropped_job,           ///< engine: the leader drops a one-time job that has missed its time
+  forgotten_run,         ///< machine: the active runs of a removed job no longer block its id
   dropped_notice,        ///< machine: a failure notice is discarded if its target is full
   underrated_drift,      ///< engine: leases allow for a clock drift of 0.9% instead of 1%
   crowded_values,        ///< swim: departed members keep their values when living ones need the room
@@ -119,8 +119,8 @@ inline constexpr std::array<std::string_view, 58> planted_bug_names{"none",
                                                                     "paused_schedule",
                                                                     "moving_past",
                                                                     "unchecked_founders",
-                                                                    "requeuing_drain",
                                                                     "dropped_job",
+                                                                    "forgotten_run",
                                                                     "dropped_notice",
                                                                     "underrated_drift",
                                                                     "crowded_values",

@@ -455,6 +455,7 @@ constexpr auto all_options = std::to_array<option>({
     {"after", "string",
      "The position to resume from: `next` of the previous page, or `after` of a stream line. Key-value watches and "
      "journals also accept `now`."},
+    {"abandon", "boolean", "Record the runs as aborted immediately, so that later runs can overlap with their code."},
     {"application", "string", "Include only the instances of this application."},
     {"at_a_time", "integer",
      "The worker's concurrency: the maximum number of entries that it processes at once. The default is 1."},
@@ -546,8 +547,6 @@ constexpr auto all_options = std::to_array<option>({
      "For a queue entry, how long to wait for a final state. For an index feed, how long to wait for entries, up to a "
      "minute."},
     {"watch", "boolean", "Stream changes instead of returning a single response."},
-    {"Coterie-Handlers-Stopped", "boolean",
-     "Whether the client has ended its drain and asked its handlers to stop: see docs/reference/session-protocol.md."},
     {"Coterie-If-Duplicate", "(fail|skip)",
      "What happens if the idempotency key of a transaction's entry is in use. With `fail`, the transaction changes "
      "nothing and fails with `exists`. With `skip`, or without this header, its other operations are applied."},

@@ -8,7 +8,7 @@
 
 namespace coterie::engine {
 
-/// The time from the request to stop until a job run that ignores it counts as aborted.
+/// How long a passivation waits for a job run after it has asked the run to stop.
 inline constexpr duration run_grace = std::chrono::seconds(2);
 
 /// Activation enters the first two stages in order, and passivation the next four, some of which it may skip.
@@ -18,7 +18,7 @@ enum class work_stage : std::uint8_t {
   draining,     ///< No new work starts, and work in progress continues.
   passive,      ///< As above, and the application's locks end.
   interrupted,  ///< The drain time is over, so work in progress is asked to stop.
-  abandoned,    ///< Work that has ignored that request is given up, if that is safe. This stage repeats.
+  overdue,      ///< The passivation no longer waits for job runs. Only pending() receives this stage.
   stopping,     ///< The node stops or leaves: no new work starts, and all work is asked to stop at once.
 };
 

@@ -136,8 +136,7 @@ bool activity::put_down() {
     stop_until_ = now + run_grace;
     services_.enter(work_stage::interrupted);
   }
-  if (now >= stop_until_) services_.enter(work_stage::abandoned);
-  const auto work = services_.pending(now >= stop_until_ ? work_stage::abandoned : work_stage::draining);
+  const auto work = services_.pending(now >= stop_until_ ? work_stage::overdue : work_stage::draining);
   // Without a session, the outcomes of runs no longer count, and could wait for a quorum indefinitely.
   return !work.leased && !work.unreported && (!work.running || !session_.epoch());
 }

@@ -12,13 +12,15 @@
 #include "node/comparisons.hpp"
 #include "node/own_conditions.hpp"
 #include "services/clients/passive_applications.hpp"
+#include "services/jobs/local_jobs.hpp"
 #include "wire/cluster_requests.hpp"
 
 namespace coterie::engine {
 
 class cluster_health {
  public:
-  cluster_health(kernel&, const own_conditions&, const plugins&, const activities&, const comparisons&);
+  cluster_health(kernel&, const own_conditions&, const plugins&, const activities&, const comparisons&,
+                 const local_jobs&);
   cluster_health(const cluster_health&) = delete;
 
   void on_member(const swim::event&);
@@ -62,6 +64,7 @@ class cluster_health {
   const plugins& plugins_;
   const activities& activities_;
   const comparisons& comparisons_;
+  const local_jobs& local_jobs_;
   passive_applications applications_;
   instant started_ = k_.ctx.now.steady;  // The wait for the cluster to form does not count.
   bool has_reached_seed_ = false;        // A seed name may later resolve to other addresses.

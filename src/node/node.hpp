@@ -42,7 +42,8 @@ struct node_parts {
                                                  services.messages.bus};
   state_scan scan{base.ctx};
   coterie::engine::comparisons comparisons{base, scan, services.queues.loader};
-  coterie::engine::cluster_health cluster_health{base, own_conditions, plugins, activities, comparisons};
+  coterie::engine::cluster_health cluster_health{base,       own_conditions, plugins,
+                                                 activities, comparisons,    services.jobs.local};
   reporter report{base.ctx,
                   base.events,
                   {base.members, base.genesis, base.replica, base.healer, base.session, base.leader->joining,

@@ -72,6 +72,7 @@ inline constexpr auto condition_kinds = std::to_array<condition_kind>({
     {"queue_backlog", severity::warning, "queue"},
     {"dead_letters", severity::warning, "queue"},
     {"job_late", severity::warning, "job"},
+    {"job_handler_hung", severity::warning, "job"},
     {"job_failed", severity::warning, "job"},
     {"job_behind_hung_handler", severity::warning, "job"},
     {"index_failing", severity::warning, "node"},

@@ -203,6 +203,7 @@ TEST_CASE("jobs, questions, caches and the node itself without a thread that wai
   REQUIRE(eventually([&] { return got(jobs.async_last_success("j")).has_value(); }));
   CHECK(got(jobs.async_output("j", got(jobs.async_history("j", 1)).at(0).number)) == "said");
   CHECK(got(jobs.async_cancel("j")) == 0);
+  CHECK(got(jobs.async_abandon("j")) == 0);
   CHECK(got(jobs.async_stale_jobs("r", {})).value.size() == 1);
   CHECK(got(jobs.async_stale_history("j", 5, {})).value.size() == 1);
   auto wrong = begun(jobs.async_schedule_job("k", {.runner = "r", .when = cron{"0 0 0 32 1 ?"}})).result();

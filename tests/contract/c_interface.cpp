@@ -400,6 +400,7 @@ TEST_CASE("job runners in C") {
     CHECK(reaches(COTERIE_RUN_IN_PROGRESS, "c="));
     CHECK(number_of(coterie_job_cancel(w.n, "j")) == 1);
     CHECK(reaches(COTERIE_RUN_ABORTED, "halfway"));
+    CHECK(number_of(coterie_job_abandon(w.n, "j")) == 0);
   }
   SECTION("a runner that terminates its thread is unregistered") {
     run_with([](void*, const coterie_run*, const coterie_stop*, char*) -> int { ::pthread_exit(nullptr); });

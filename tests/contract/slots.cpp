@@ -72,10 +72,9 @@ struct slot_nodes : job_world {
   wire::run_job abandoned_run(engine::call_id backup, const std::string& cause) {
     add_job("j");
     auto hung = first_run(backup);
-    if (cause == "cancellation")
-      expect<wire::job_ordered>(ask(0, wire::order_job{"j", machine::job_order::cancel}));
-    else
-      interrupt(cause);
+    if (cause != "cancellation") interrupt(cause);
+    if (cause == "cancellation" || cause == "passivation")
+      expect<wire::job_ordered>(ask(0, wire::order_job{"j", machine::job_order::abandon}));
     REQUIRE(run_until([&] { return job().running.empty(); }));
     return hung;
   }
@@ -121,7 +120,7 @@ TEST_CASE_METHOD(slot_nodes, "a hung job run occupies exactly one slot until it 
   run(3s);
   REQUIRE(runs(backup).size() == slots);
   CHECK_THAT(warning(), Catch::Matchers::ContainsSubstring("slots on " + name(0)));
-  CHECK(refusal(finish(hung)) == errc::lock_lost);
+  CHECK(is<wire::done>(finish(hung)) == (cause == "passivation" || cause == "cancellation"));
   run(5s);
   CHECK(runs(backup).size() == slots + 1);
   CHECK(warning().empty());

@@ -219,6 +219,21 @@ cycle_body retried_run(quiet_node& n) {
   };
 }
 
+cycle_body abandoned_run(quiet_node& n) {
+  return [&n](const std::string& name) {
+    const auto runner = n.start(wire::add_runner{name});
+    n.ask(yearly_job(name));
+    n.ask(wire::order_job{name, machine::job_order::run});
+    const auto run = n.next<wire::run_job>(runner).run;
+    n.rest();
+    n.ask(wire::remove_job{name});
+    n.ask(wire::order_job{name, machine::job_order::abandon});
+    n.next<wire::stop_job>(runner);
+    n.ask(wire::finish_job{end_of(n, run, machine::outcome::success)});
+    n.close(runner);
+  };
+}
+
 template <int Runs, bool IsLocal = false>
 cycle_body short_lived_job(quiet_node& n) {
   return [&n](const std::string& name) {
@@ -519,6 +534,7 @@ std::vector<cycle> all_cycles() {
       {"job with one run", short_lived_job<1>, named, listed_runs},
       {"job with five runs", short_lived_job<5>, named, listed_runs / 5},
       {"local job", short_lived_job<1, true>, named, listed_runs},
+      {"abandoned run of a removed job", abandoned_run, named, listed_runs},
       {"journal entry", journal_entry, named},
       {"short-lived journal", short_lived_journal, named},
       {"completed entry", completed_entry, named},

@@ -82,7 +82,6 @@ def grace(c: cluster, pipe: pathlib.Path) -> None:
     def history() -> list[dict]:
         return c.json("a", "job", "history", "tidy", "--max", "1000") or []
 
-    # Four more scheduled times take longer than the two seconds after which other runners' runs are aborted.
     before = len(eventually(history))
     eventually(lambda: len(history()) >= before + 4)
     c.must("a", "job", "pause", "tidy")
@@ -103,8 +102,9 @@ def removal(c: cluster) -> None:
     check("a replaced job does not overlap with its active run", not add_and_run("--every", "2d", "--replace"))
     said = c.must("b", "job", "remove", "deployed")
     check("job remove says that a run is still executing", "its run is still executing" in said, said)
-    check("a new job with that id runs beside it", add_and_run("--every", "1d") and eventually(lambda: outcomes(c, "a", "deployed") == [None]))
+    check("a new job with that id does not run beside it", not add_and_run("--every", "1d"))
     same("job remove counts the runs in JSON", c.json("c", "job", "remove", "deployed"), {"id": "deployed", "removed": True, "running": 1})
+    same("a removed job's run can be abandoned", c.must("b", "job", "cancel", "--abandon", "deployed"), "deployed has abandoned its run\n")
     c.must("a", "job", "add", "deployed", "--every", "1d", "--runner", "wait")
     same("an idle job is simply removed", c.must("b", "job", "remove", "deployed"), "deployed is removed\n")
     same("a missing job is an error", c.run("b", "job", "remove", "deployed")[0], 1)

@@ -117,7 +117,9 @@ def unreachable(folder):
         first = min(active())
         c.must("a", "job", "pause", "long")
         c.must("a", "job", "cancel", "long")
-        check("job cancel does not wait for it", eventually(lambda: first not in active()) and alive(pids[1]))
+        check("job cancel waits for it too", never(lambda: first not in active(), 1))
+        c.must("a", "job", "cancel", "--abandon", "long")
+        check("--abandon does not", first not in active() and alive(pids[1]))
     finally:
         c.end()
     for group in {pids[0], *file.read_text().split()[:1]}:

@@ -23,6 +23,8 @@ from released import released  # noqa: E402
 PROSE = {"description", "remedy", "summary", "title", "version"}
 # The node still honours this header, but its response never fitted the operation's schema, so only the summary describes it.
 DESCRIBED_IN_PROSE = "//v1/status/get/parameters: {'name': 'Prefer',"
+# The node ignores this header, because a drain no longer ends a job run.
+IGNORED = "//v1/session/poll/post/parameters: {'name': 'Coterie-Handlers-Stopped',"
 
 
 def lost(then, now, path=""):
@@ -93,7 +95,7 @@ def check_names(folder: pathlib.Path) -> None:
 def check_node(folder: pathlib.Path) -> None:
     [record] = map(pathlib.Path, released(folder, "openapi.json", only=COMMIT).values())
     document, metrics = served(folder)
-    missing = [part for part in lost(json.loads(record.read_text()), document) if DESCRIBED_IN_PROSE not in part]
+    missing = [part for part in lost(json.loads(record.read_text()), document) if DESCRIBED_IN_PROSE not in part and IGNORED not in part]
     check(f"the HTTP API of {VERSION} is there", not missing, missing)
     aliases = (folder / "sources/docs/reference/metrics.md").read_text(encoding="utf-8").partition("\n## Aliases\n")[2]
     names = set(record.with_name("metrics.txt").read_text().split()) - set(re.findall(r"`(\w+)`", aliases))

@@ -57,7 +57,9 @@ void committed_log::execute(const raft::entry& e) {
   if (!commands) return;
   for (const auto& c : *commands) {
     const auto* order = get_if<machine::order_job>(&c.body);
-    const auto cancelled = order != nullptr && order->what == machine::job_order::cancel ? order->id : std::string();
+    const bool cancels =
+        order != nullptr && (order->what == machine::job_order::cancel || order->what == machine::job_order::abandon);
+    const auto cancelled = cancels ? order->id : std::string();
     const auto before = machine_.key_time();
     const auto came = machine_.apply(e.index, e.term, c);
     if (machine_.key_time() < before) set_back_to_.push_back(machine_.key_time());

@@ -26,6 +26,7 @@ class committed_log {
   void after_step(std::size_t node);
   /// As of the last command that was told.
   const machine::machine& state() const { return machine_; }
+  log_index last() const { return last_; }
   /// The time of the log goes back, without a leap, if a node at the first feature level had stamped it too far ahead.
   /// This returns a function for the lowest value that machine::key_time() has from now on.
   std::function<wall_time()> lowest_time_from_now() const;

@@ -99,11 +99,12 @@ void job_checker::started(std::size_t node, const machine::job_run_record& r) {
   const bool alone = exclusion_ && job != accounts_.end() && here != jobs.end() && here->second.version == r.version &&
                      here->second.created < r.claimed && r.fence >= job->second.since &&
                      is_one_by_one(here->second.config) && is_one_by_one(job->second.config);
-  // What runs still of a job that was removed is nothing to a later one of that name.
+  // judge_claim() also covers other versions of the job, and removed jobs with its id.
   for (const auto& [fence, other] : executing_)
-    if (alone && fence >= job->second.since && other.job == r.job && other.version == r.version && holds(other))
+    if (alone && fence >= job->second.since && other.job == r.job && other.version == r.version &&
+        !is_released(fence) && holds(other))
       fail(r.job, r.scheduled,
-           fmt::format("starts on {} while run {} goes on on {}", world_.name(node), fence, world_.name(other.node)));
+           fmt::format("starts on {} while run {} goes on on {}", world_.name(node), fence, host_of(other)));
   executing_[r.fence] = {node, r.job, r.version, r.session};
 }
 
@@ -111,15 +112,19 @@ void job_checker::started_by_client(const machine::job_run_record& r) {
   if (!client_starts_.insert(r.fence).second) fail(r.job, r.scheduled, "is started twice by a client");
   if (const auto from = ahead_.extract(r.fence); from && world_.now() < from.mapped())
     fail(r.job, r.scheduled, "is started early by a client");
+  executing_[r.fence] = {std::nullopt, r.job, r.version, r.session};
 }
 
 // Beyond its session's validity a run is not the cluster's any more.
 bool job_checker::holds(const execution& e) const {
-  if (!world_.up(e.node)) return false;
-  const auto lease = world_.node(e.node).look().validity;
-  return lease.epoch == e.session && world_.when(e.node, lease.steady.time_since_epoch().count(),
+  if (!e.node) return log_.state().session(e.session) != nullptr;
+  if (!world_.up(*e.node)) return false;
+  const auto lease = world_.node(*e.node).look().validity;
+  return lease.epoch == e.session && world_.when(*e.node, lease.steady.time_since_epoch().count(),
                                                  lease.boot.time_since_epoch().count()) > world_.now();
 }
+
+std::string job_checker::host_of(const execution& e) const { return e.node ? world_.name(*e.node) : "a client"; }
 
 void job_checker::process_ended(std::size_t node) {
   std::erase_if(executing_, [&](const auto& x) { return x.second.node == node; });
@@ -149,6 +154,8 @@ bool job_checker::offered(const std::string& runner) const {
 
 void job_checker::read_anew() {
   accounts_.clear();
+  // Any of the unknown commands may have abandoned a run, even one that has yet to start.
+  released_before_ = machine::fence_of(grant_id(log_.last().next().value));
   for (const auto& [id, job] : jobs_in(log_.state()).all()) {
     account a{.version = job.version, .config = job.config, .due = job.next, .rules = job.rules, .last = job.last};
     for (const auto& r : job.running) a.running.insert(r.fence);
@@ -192,6 +199,9 @@ void job_checker::agreed(const committed_log::item& item) {
   }
   for (const auto& [id, a] : accounts_)
     if (!offered(a.config.runner)) not_offered_[a.config.runner] = world_.now();
+  if (const auto* order = get_if<machine::order_job>(&item.body); order && order->what == machine::job_order::abandon)
+    for (const auto& h : item.came.happened)
+      if (const auto* x = get_if<machine::run_finished>(&h)) released_.insert(x->run.fence);
   std::set<session_epoch> over;
   for (const auto& h : item.came.happened)
     visit_in(
@@ -217,9 +227,7 @@ void job_checker::agreed(const committed_log::item& item) {
               fired(x.run, item);
             },
             [&](const machine::run_finished& x) { x.run.fence ? finished(x.run, over) : fired(x.run, item); },
-            [&](const machine::job_changed& x) {
-              x.removed ? void(accounts_.erase(x.id)) : changed(x.id, item.index, stamp);
-            },
+            [&](const machine::job_changed& x) { x.removed ? removed(x.id) : changed(x.id, item.index, stamp); },
             [&](const machine::job_retimed& x) { retimed(x.job, stamp); },
             [](const auto&) {},
         });
@@ -243,12 +251,20 @@ void job_checker::waits(const machine::job_run_record& r) {
   if (!waits_for_end(a->second.config)) fail(r.job, r.scheduled, "waits, and its job does not want that");
 }
 
+void job_checker::removed(const std::string& id) {
+  const auto gone = accounts_.extract(id);
+  if (gone && log_.state().globals().level < level_with::lingering_runs)
+    released_.insert(gone.mapped().running.begin(), gone.mapped().running.end());
+}
+
 // A replaced job owes nothing of its old schedule any more (docs/services/jobs.md, "Replacing").
 void job_checker::changed(const std::string& id, log_index index, wall_time stamp) {
   const auto& job = jobs_in(log_.state()).all().at(id);
   const auto [it, fresh] = accounts_.try_emplace(id);
   auto& a = it->second;
   if (fresh) a.since = machine::fence_of(grant_id(index.value));
+  for (const auto& r : job.running)
+    if (fresh && r.removed) a.running.insert(r.fence);
   // What the old version owes waits for a node that can run it.
   for (const auto& r : job.owed)
     if (r.attempt == 0 && !r.by_hand && a.lost.try_emplace(owed_key_of(r, 0), true).second) accounted(a, r, stamp);
@@ -399,6 +415,10 @@ void job_checker::judge_record(const account& a, const machine::job_run_record& 
 void job_checker::judge_claim(const account& a, const machine::job_run_record& r, const committed_log::item& item) {
   if (is_one_by_one(a.config) && !a.running.empty())
     fail(r.job, r.scheduled, "is to run while a run before it is not finished");
+  for (const auto& [fence, other] : executing_)
+    if (exclusion_ && is_one_by_one(a.config) && other.job == r.job && fence < r.fence && !is_released(fence) &&
+        holds(other))
+      fail(r.job, r.scheduled, fmt::format("is to run while the code of run {} executes on {}", fence, host_of(other)));
   if (const auto job = jobs_in(log_.state()).all().find(r.job);
       job != jobs_in(log_.state()).all().end() && job->second.paused && !r.by_hand)
     fail(r.job, r.scheduled, "begins in a pause");
@@ -422,6 +442,7 @@ void job_checker::finished(const machine::job_run_record& r, const std::set<sess
   if (found == accounts_.end()) return;
   auto& a = found->second;
   a.running.erase(r.fence);
+  if (r.removed) return;
   const auto began = starts_.contains(key_of(r)) || client_starts_.contains(r.fence);
   // Its node gives back what it never began: that runs again elsewhere, whatever the job says.
   const bool given_back = r.what == machine::outcome::unavailable, ended = over.contains(r.session);
@@ -433,9 +454,6 @@ void job_checker::finished(const machine::job_run_record& r, const std::set<sess
          fmt::format("is {}, and its session {}", machine::to_string(*r.what), ended ? "has ended" : "goes on"));
   if (r.what == machine::outcome::aborted && !began && !r.cancelled)
     fail(r.job, r.scheduled, "is aborted, and never began");
-  // A passivation gives up a run that ignores its stop: the next one does not wait for that (docs/services/jobs.md).
-  if (r.what == machine::outcome::aborted && r.message.ends_with("it went on after it was asked to stop"))
-    executing_.erase(r.fence);
   const bool wanted = given_back || (r.what == machine::outcome::lost && a.config.rerun_if_lost);
   const bool has_attempts = r.attempt < most_attempts || (given_back && is_never_dropped(a.config) &&
                                                           log_.state().globals().level >= level_with::late_jobs);

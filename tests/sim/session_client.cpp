@@ -127,8 +127,7 @@ void session_client::renew() {
 
 void session_client::poll() {
   const auto wait = session_->ttl / 8;
-  wire::request request =
-      wire::client_poll{session_->newest.index, session_->known, wait, 0, session_->handlers_stopped};
+  wire::request request = wire::client_poll{session_->newest.index, session_->known, wait};
   request.client = session_->header;
   attempt(std::move(request), wait, [this](const reply& r) {
     const auto* state = get_if<wire::client_state>(&r.what);
@@ -137,7 +136,6 @@ void session_client::poll() {
     session_->known = state->deliveries;
     for (const auto& entry : state->entries) start(entry);
     for (const auto& run : state->runs) start(run);
-    for (const auto& notice : state->overdue) end_overdue(notice);
     poll();
   });
 }

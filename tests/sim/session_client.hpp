@@ -50,7 +50,6 @@ class session_client {
     std::set<std::uint64_t> handlers;     ///< The queue checker's ids of the entries that are being processed.
     std::map<std::string, std::uint32_t> busy_slots;  ///< By queue.
     bool wants_drain = false;                         ///< The next handler outlasts a drain.
-    bool handlers_stopped = false;                    ///< See wire::client_poll.
   };
 
   struct keyed_write {
@@ -82,7 +81,6 @@ class session_client {
   void break_lock(std::size_t node);
   void start(const wire::delivered_entry&);
   duration drain();
-  void end_overdue(const wire::overdue_notice&);
   void start_stage(const wire::delivered_entry&);
   void end_delivery(const std::string& queue, const machine::entry_end&);
   void start(const wire::delivered_run&);

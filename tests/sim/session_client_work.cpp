@@ -152,20 +152,12 @@ void session_client::start(const wire::delivered_entry& delivery) {
 duration session_client::drain() {
   const auto stuck_for = session_->ttl + 2s;
   write(wire::client_update{{.passive = true}}, [this, stuck_for](const reply&) {
-    later(random_.between(0s, 500ms), [this] { session_->handlers_stopped = true; });
     later(stuck_for, [this] {
       work_.clients.marks.add("world.client_drains");
-      session_->handlers_stopped = false;
       write(wire::client_update{{.passive = false}});
     });
   });
   return stuck_for;
-}
-
-// Like a client of version 0.6.0, this one would also give up an entry if its node asked for that.
-void session_client::end_overdue(const wire::overdue_notice& notice) {
-  if (notice.id.entry == 0) return write(wire::write_for(notice));
-  write(wire::client_results{{notice.name, {{notice.id.entry, notice.id.fence, machine::work_outcome::handed_back}}}});
 }
 
 void session_client::start_stage(const wire::delivered_entry& delivery) {
@@ -186,6 +178,8 @@ void session_client::end_delivery(const std::string& queue, const machine::entry
 }
 
 void session_client::start(const wire::delivered_run& delivery) {
+  if (const auto& run = delivery.run; delivery.runner.empty())
+    return write(wire::client_finish{{run.job, run.fence, machine::outcome::unavailable, "", run.claimed}});
   // The runner sometimes finds that hung handlers occupy its slots, which the leader did not know yet.
   if (delivery.run.number % 7 == 0)
     return write(wire::client_runner{runner_name, true, {client_slots, client_slots}},
@@ -198,6 +192,7 @@ void session_client::start(const wire::delivered_run& delivery) {
   work_.jobs.started_by_client(delivery.run);
   session_->started.insert(id);
   later(random_.between(0s, random_.chance(0.1) ? 4s : 100ms), [this, id, run = delivery.run] {
+    work_.jobs.ended(run.fence);
     const auto outcome = session_->newest.active ? machine::outcome::success : machine::outcome::failed;
     write(wire::client_finish{{run.job, run.fence, outcome, "", run.claimed}},
           [this, id](const reply&) { session_->started.erase(id); });

@@ -52,7 +52,8 @@ void workload::offer_runner(std::size_t node) {
   runners_[node] = world_.next_call();  // which may be refused before it returns
   call(node, wire::add_runner{runner_name}, [this, node](auto id, const wire::response& r, bool last) {
     if (const auto* started = get_if<wire::run_job>(&r)) run(node, *started);
-    if (const auto* stop = get_if<wire::stop_job>(&r))
+    // Some runs ignore the request.
+    if (const auto* stop = get_if<wire::stop_job>(&r); stop != nullptr && rng(stop->fence + 1).chance(0.7))
       if (const auto it = runs_.find(stop->fence); it != runs_.end() && !std::exchange(it->second.stopped, true))
         on_node(node, rng(stop->fence).between(0ms, 50ms), [this, node, f = stop->fence] { end_run(node, f); });
     if (last && runners_[node] == id) on_node(node, 500ms, [this, node] { offer_runner(node); });
@@ -94,7 +95,8 @@ void workload::end_run(std::size_t node, std::uint64_t fence) {
 void workload::order_job(const operation& o) {
   rng r(o.x);
   const auto id = fmt::format("job{}", o.name);
-  const auto what = static_cast<machine::job_order>(r.below(4));
+  auto what = static_cast<machine::job_order>(r.below(4));
+  if (what == machine::job_order::cancel && r.chance(0.3)) what = machine::job_order::abandon;
   world_.call(o.node, wire::order_job{id, what});
   if (what != machine::job_order::pause) return;
   // Whoever is there then lets it go on.

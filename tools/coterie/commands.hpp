@@ -277,7 +277,7 @@ int job_next(const common&, const cron_options&, unsigned count);
 // ---- job_orders.cpp
 int job_pause(const common&, const std::string& id, bool pause);  ///< or resume
 int job_run_now(const common&, const std::string& id);
-int job_cancel(const common&, const std::string& id);
+int job_cancel(const common&, const std::string& id, bool abandons);
 int job_log(const common&, const std::string& id, const std::string& time);  ///< empty = of the last run that ended
 
 // ---- import.cpp

@@ -330,6 +330,11 @@ coterie_call* coterie_job_cancel(coterie_node* n, const char* id) {
   return c::begin_call(n, [&](node& x) { return x.jobs().async_cancel(c::text_of(id)); });
 }
 
+coterie_call* coterie_job_abandon(coterie_node* n, const char* id) {
+  using namespace coterie;
+  return c::begin_call(n, [&](node& x) { return x.jobs().async_abandon(c::text_of(id)); });
+}
+
 coterie_call* coterie_job_list(coterie_node* n, const char* runner) {
   using namespace coterie;
   return c::begin_call(

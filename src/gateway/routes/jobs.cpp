@@ -131,7 +131,9 @@ void list_schedule_times(exchange& x) {
 }
 
 void run_job(exchange& x) { start_job(x, machine::job_order::run); }
-void cancel_runs(exchange& x) { order_for_job(x, machine::job_order::cancel); }
+void cancel_runs(exchange& x) {
+  order_for_job(x, x.query.flag("abandon") ? machine::job_order::abandon : machine::job_order::cancel);
+}
 
 }  // namespace
 
@@ -150,15 +152,15 @@ std::span<const route> job_routes() {
        .help = "Pause or resume a job.", .required = "body", .body = "job_patch", .answer = "counted",
        .session = session_use::optional},
       {.method = "DELETE", .path = "jobs/", .needs = role::write, .serve = remove_job,
-       .help = "Delete a job and its history. An active run continues, even beside a new job with this id.",
+       .help = "Delete a job and its history. An active run continues, and blocks a new job with this id.",
        .status = 204, .session = session_use::optional},
       {.method = "GET", .path = "runs/", .needs = role::read, .serve = list_runs,
        .help = "List a job's recent runs.", .options = "limit stale max_age_ms", .answer = "run_list"},
       {.method = "POST", .path = "runs/", .needs = role::write, .serve = run_job,
        .help = "Run a job now.", .answer = "counted", .status = 202, .session = session_use::optional},
       {.method = "DELETE", .path = "runs/", .needs = role::write, .serve = cancel_runs,
-       .help = "Ask a job's active runs to stop.", .answer = "counted", .status = 202,
-       .session = session_use::optional},
+       .help = "Ask a job's active runs to stop, even if the job was removed.", .options = "abandon",
+       .answer = "counted", .status = 202, .session = session_use::optional},
       {.method = "GET", .path = "output/", .needs = role::read, .serve = show_output,
        .help = "Get the output of a job's latest finished run, or of the run that has the fencing token `fence`.",
        .options = "fence", .answer = "run_output"},

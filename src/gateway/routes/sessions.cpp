@@ -17,9 +17,6 @@ namespace coterie::gateway {
 
 namespace {
 
-/// Marks the ticket of a notice. No fencing token has this bit.
-constexpr std::uint64_t notice_bit = std::uint64_t(1) << 63;
-
 std::string ticket_of(wire::delivery_id id) { return fmt::format("{}.{}", id.entry, id.fence); }
 
 json tickets_of(const std::vector<wire::delivery_id>& ids) {
@@ -109,32 +106,17 @@ void revoke_unless_reached(exchange& x, const std::string& name) {
   x.check_reach(name);
 }
 
-// A notice has the form of a run for a runner that no client has, which every client hands back at once.
-json delivery_of(const wire::overdue_notice& notice) {
-  machine::job_run_record run;
-  run.job = notice.name;
-  return {{"ticket", ticket_of({notice.id.entry, notice.id.fence | notice_bit})},
-          {"runner", ""},
-          {"run", json_of_due(run, {})}};
-}
-
 void poll_session(exchange& x) {
   const auto a = x.body("session_poll");
   wire::client_poll poll{log_index(a.number("after")), {}, a.span("wait_ms").value_or(0ms)};
   for (const auto& ticket : a.texts("known")) poll.known.push_back(delivery_in(ticket));
-  if (const auto& stopped = x.asked.handlers_stopped) {
-    if (stopped != "true" && stopped != "false")
-      refuse(errc::bad_argument, "Coterie-Handlers-Stopped must be true or false");
-    poll.handlers_stopped = stopped == "true";
-  }
   x.ask(std::move(poll), [&x](const wire::client_state& s) {
     auto j = json_of_state(x, s);
     j["tickets"] = tickets_of(s.deliveries);
-    j["ends_overdue_work"] = true;  // The TypeScript client of 1.3.0 reads this.
+    j["ends_overdue_work"] = true;  // Without this, the TypeScript client of 1.3.0 ends runs that still execute.
     auto& work = j["work"] = json::array();
-    for (const auto& notice : s.overdue) work.push_back(delivery_of(notice));
     for (const auto& [runner, run, params] : s.runs) {
-      revoke_unless_reached(x, runner);
+      if (!run.removed) revoke_unless_reached(x, runner);
       work.push_back({{"ticket", ticket_of({0, run.fence})}, {"runner", runner}, {"run", json_of_due(run, params)}});
     }
     for (const auto& [queue, entry] : s.entries) {
@@ -200,19 +182,10 @@ void register_runner(exchange& x) {
 
 void unregister_runner(exchange& x) { write_and_reply(x, wire::client_runner{x.name, false}); }
 
-// The handler may have returned in the meantime, which is no error for the client.
-void end_overdue_work(exchange& x, const wire::overdue_notice& notice) {
-  x.ask_any(wire::write_for(notice), [&x](const wire::response& answer, bool) {
-    const auto* f = get_if<failure>(&answer);
-    f == nullptr || f->code == errc::not_found || f->code == errc::not_owner ? x.reply() : x.fail(*f);
-  });
-}
-
 void report_run(exchange& x) {
   const auto a = x.body("run_result");
   a.need({"ticket", "job"});
   const auto id = delivery_in(a.text("ticket"));
-  if ((id.fence & notice_bit) != 0) return end_overdue_work(x, {{id.entry, id.fence & ~notice_bit}, a.text("job")});
   auto r = result_in(a);
   const auto took = a.span("took_ms").value_or(0ms);
   const bool is_stopped = a.flag("stopped") && r.what != work_result::kind::requeue;
@@ -281,7 +254,7 @@ std::span<const route> session_routes() {
        .sheddable = false, .may_be_item = false, .session = session_use::read},
       {.method = "POST", .path = "session/poll", .needs = role::write, .serve = poll_session,
        .help = "Wait for the session's lock grants, queue entries and job runs.",
-       .options = "Coterie-Handlers-Stopped", .body = "session_poll",
+       .body = "session_poll",
        .answer = "session_state", .sheddable = false, .may_be_item = false, .session = session_use::read},
       {.method = "PATCH", .path = "session", .needs = role::write, .serve = update_session,
        .help = "Passivate or activate the session's instance, or pause or resume the session.",

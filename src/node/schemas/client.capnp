@@ -703,7 +703,7 @@ struct Response $C.variant("wire") {
     stopJob :group {  # addRunner: that run is asked to stop
       job @29 :Text;
       fence @30 :UInt64;
-      cancelledExplicitly @154 :Bool;
+      abandoned @154 :Bool;
     }
     appended :group {  # appendJournal, addEntries
       ids @31 :List(UInt64);

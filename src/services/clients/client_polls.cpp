@@ -74,16 +74,12 @@ void client_polls::on_applied(const machine::applied& a) {
     if (const auto* x = get_if<machine::entry_stopped>(&h)) wake(x->session);
     if (const auto* x = get_if<machine::run_claimed>(&h)) wake(x->run.session);
     if (const auto* x = get_if<machine::run_cancelled>(&h)) wake(x->run.session);
-    if (const auto* x = get_if<machine::client_changed>(&h)) {
-      drains_.reset(x->epoch);
-      wake(x->epoch);
-    }
+    if (const auto* x = get_if<machine::client_changed>(&h)) wake(x->epoch);
   }
 }
 
 void client_polls::on_installed() {
   changed_.clear();
-  drains_.reset();
   unknown_until_ = replica_->core().applied();
   for (auto& [id, p] : polls_) set_timer(id, p, ctx_.now.steady);
 }
@@ -116,7 +112,7 @@ client_polls::selection client_polls::select(const poll& p) const {
   for (const auto* run : jobs_in(m).running_in(p.header.session)) {
     if (!is_new({0, run->fence}) || out.size >= wire::largest_item) continue;
     out.runs.push_back(run);
-    out.size += wire::response_size(jobs_in(m).all().at(run->job).config.params);
+    out.size += wire::response_size(jobs_in(m).find_with_runs(run->job)->config.params);
   }
   for (const auto& [name, q] : queues_in(m).all()) {
     const auto* has = q.deliveries().find(p.header.session);
@@ -192,8 +188,7 @@ void client_polls::serve(call_id id, poll& p) {
   }
   if (!std::exchange(p.has_confirmed_stops, true)) confirm_stops(p);
   auto work = select(p);
-  if (p.overdue.empty()) p.overdue = drains_.on_poll(p.header.session, p.request, replica_->machine(), now);
-  if (work.size == 0 && p.overdue.empty() && !has_news(p)) {
+  if (work.size == 0 && !has_news(p)) {
     if (now < p.until) return set_timer(id, p, p.until);
     if (!outbox::quorum_contact(&*replica_, now))
       return finish(id, failure{errc::no_quorum, "no contact with a majority of the voters: use another node"});
@@ -206,12 +201,16 @@ void client_polls::serve(call_id id, poll& p) {
   for (auto& ends : work.missed) std::ignore = outbox_.submit(nullptr, std::move(ends), now + ctx_.opt->call_timeout);
 
   auto state = state_of(p.header.session, *replica_);
-  state.overdue = std::move(p.overdue);
   state.deliveries = std::move(work.still_known);
   for (const auto* run : work.runs) {
-    const auto& config = jobs_in(replica_->machine()).all().at(run->job).config;
+    const auto& config = jobs_in(replica_->machine()).find_with_runs(run->job)->config;
     state.deliveries.push_back({0, run->fence});
-    state.runs.push_back({config.runner, *run, config.params});
+    // The run of a removed job must not start with its successor's parameters. A client requeues a run without a
+    // runner.
+    if (run->removed)
+      state.runs.push_back({"", *run, {}});
+    else
+      state.runs.push_back({config.runner, *run, config.params});
   }
   for (const auto& [q, card] : work.entries) {
     auto text = p.loaded.extract(card->id);

@@ -1,5 +1,5 @@
 // Serves the long polls through which clients learn of grants and deliveries. A response follows from the request and
-// the replicated state, apart from the timers of client_drains.hpp, so consecutive polls may go to different nodes.
+// the replicated state, so consecutive polls may go to different nodes.
 #pragma once
 
 #include <map>
@@ -11,7 +11,6 @@
 #include "kernel/context.hpp"
 #include "kernel/log/replica.hpp"
 #include "kernel/requests/outbox.hpp"
-#include "services/clients/client_drains.hpp"
 #include "services/clients/protocol.hpp"
 #include "services/queues/entry_texts.hpp"
 #include "services/queues/queue.hpp"
@@ -42,7 +41,6 @@ class client_polls final : public disk_reader {
     std::map<std::uint64_t, machine::entry_text> loaded{};
     int reads = 0;
     bool has_confirmed_stops = false;
-    std::vector<wire::overdue_notice> overdue{};
   };
   /// The deliveries that the client does not know yet, as far as they fit into one response.
   struct selection {
@@ -66,7 +64,6 @@ class client_polls final : public disk_reader {
   context& ctx_;
   outbox& outbox_;
   const std::optional<replica>& replica_;
-  client_drains drains_;
   std::map<call_id, poll> polls_;
   std::set<std::pair<session_epoch, call_id>> by_session_;
   std::set<std::pair<instant, call_id>> timers_;

@@ -106,9 +106,11 @@ struct ClientPoll {
   known @1 :List(DeliveryId);
   wait @2 :Int64;
   maxBytes @3 :UInt32;
-  handlersStopped :union {
-    none @4 :Void;
-    some @5 :Bool;
+  handlersStopped :group $C.custom {  # Unused.
+    union {
+      none @4 :Void;
+      some @5 :Bool;
+    }
   }
 }
 
@@ -146,7 +148,7 @@ struct DeliveredRun {
   params @2 :List(Param);
 }
 
-struct OverdueNotice {
+struct OverdueNotice $C.custom {  # Unused.
   id @0 :DeliveryId;
   name @1 :Text;
 }
@@ -160,7 +162,7 @@ struct ClientState {
   deliveries @5 :List(DeliveryId);
   entries @6 :List(DeliveredEntry);
   runs @7 :List(DeliveredRun);
-  overdue @8 :List(OverdueNotice) $C.omitEmpty;
+  overdue @8 :List(OverdueNotice) $C.custom;  # Unused.
   timedOut @9 :List(DeliveryId) $C.omitEmpty;
   level @10 :UInt16;
 }

@@ -1,7 +1,6 @@
 sources += files(
   'check.cpp',
   'client_commands.cpp',
-  'client_drains.cpp',
   'client_lists.cpp',
   'client_locks.cpp',
   'client_polls.cpp',

@@ -48,12 +48,6 @@ struct delivered_run {
   machine::job_params params;
 };
 
-/// Asks the client to reply with a write, which aborts a run that has ignored its stop request.
-struct overdue_notice {
-  delivery_id id;
-  std::string name;  ///< The job.
-};
-
 struct client_state {
   log_index index;
   bool active = true;
@@ -63,12 +57,11 @@ struct client_state {
   std::vector<delivery_id> deliveries{};
   std::vector<delivered_entry> entries{};
   std::vector<delivered_run> runs{};
-  std::vector<overdue_notice> overdue{};
   std::vector<delivery_id> timed_out{};  ///< The part of `stop` that handler timeouts have caused. Renewals set it too.
   feature_level level = 0;               ///< The cluster's level at `index`.
 
   std::size_t payload_size() const {
-    std::size_t n = locks.size() * sizeof(client_lock) + overdue.size() * item_overhead;
+    std::size_t n = locks.size() * sizeof(client_lock);
     for (const auto& e : entries) n += item_overhead + e.entry.item.message.size();
     for (const auto& run : runs) n += response_size(run.params);
     return n;
@@ -139,8 +132,6 @@ struct client_poll {
   std::vector<delivery_id> known{};
   milliseconds wait{0};
   std::uint32_t max_bytes = 0;  ///< If it is not 0, more work than this fails with limit_kind::response_too_large.
-  /// Whether the client has ended its drain and asked its handlers to stop.
-  std::optional<bool> handlers_stopped{};
 
   using response_type = client_state;
   static constexpr operation traits() { return session_read; }
@@ -307,10 +298,5 @@ using client_requests =
               get_instance_state, prune_instances>;
 template <listed_in<client_requests> T>
 struct request_list<T> : client_requests {};
-
-/// Returns the write that a client's reply to the notice stands for.
-inline request write_for(const overdue_notice& n) {
-  return client_finish{{n.name, n.id.fence, machine::outcome::aborted, machine::ignored_stop, {}}};
-}
 
 }  // namespace coterie::wire

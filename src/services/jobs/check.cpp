@@ -96,7 +96,7 @@ struct job_checker {
   }
   result<void> operator()(const unschedule_job& c) const { return check_name("job", c.id); }
   result<void> operator()(const order_job& c) const {
-    if (c.what > job_order::cancel)
+    if (c.what > job_order::abandon)
       return fail(errc::bad_argument, "internal error: the job operation is unknown; report this as a bug in coterie");
     return check_name("job", c.id);
   }

@@ -174,6 +174,9 @@ void put(JobRun::Builder b, const machine::job_run_record& v) {
   b.setFollowsOnce(v.follows_once);
   b.setCancelled(v.cancelled);
   b.setCancelledExplicitly(v.cancelled_explicitly);
+  b.setRemoved(v.removed);
+  b.setDrained(v.drained);
+  b.setInterruptedAt(put_time(v.interrupted_at));
   b.setRetry(v.retry);
   b.setNotBefore(put_time(v.not_before));
   b.setOutput(v.output);
@@ -202,6 +205,9 @@ machine::job_run_record get(JobRun::Reader r) {
   v.follows_once = r.getFollowsOnce();
   v.cancelled = r.getCancelled();
   v.cancelled_explicitly = r.getCancelledExplicitly();
+  v.removed = r.getRemoved();
+  v.drained = r.getDrained();
+  v.interrupted_at = get_time(r.getInterruptedAt());
   v.retry = r.getRetry();
   v.not_before = get_time(r.getNotBefore());
   v.output = r.getOutput();
@@ -227,6 +233,8 @@ void put(JobRecord::Builder b, const machine::job_record& v) {
   put_optional(b.initLastOutcome(), v.last_outcome, as_enum<Outcome, machine::outcome>);
   put_list(b.initRunning(count(v.running)), v.running);
   put_list(b.initOwed(count(v.owed)), v.owed);
+  if (!v.abandoned.empty()) put_list(b.initAbandoned(count(v.abandoned)), v.abandoned);
+  b.setRemoved(v.removed);
   b.setHistoryFirst(v.history_first);
   b.setHistoryCount(v.history_count);
   b.setCreated(put_time(v.created));
@@ -251,6 +259,8 @@ machine::job_record get(JobRecord::Reader r) {
   v.last_outcome = get_optional(r.getLastOutcome(), get_outcome);
   v.running = get_list(r.getRunning());
   v.owed = get_list(r.getOwed());
+  v.abandoned = get_list(r.getAbandoned());
+  v.removed = r.getRemoved();
   v.history_first = r.getHistoryFirst();
   v.history_count = r.getHistoryCount();
   v.created = get_time(r.getCreated());

@@ -1,5 +1,8 @@
 #include "services/jobs/job_calls.hpp"
 
+#include <algorithm>
+#include <utility>
+
 #include <fmt/format.h>
 
 #include "machine/check.hpp"
@@ -39,7 +42,7 @@ void job_calls::add_runner(call_id id, const wire::add_runner& r) {
   places_are_news_ = true;
   runner_of_.emplace(id, r.runner);
   ctx_.reply(id, wire::done{}, false);
-  local_.on_runner(r.runner, id, r.bounded);
+  local_.on_runner(r.runner, id);
   announce(r.runner);
 }
 
@@ -56,7 +59,7 @@ void job_calls::tell_places() {
   if (!places_are_news_) return;
   const auto* here = replica_ && session_.epoch() ? replica_->machine().session(session_.epoch()) : nullptr;
   if (here == nullptr || telling_places_) return;
-  machine::set_places now{places_, {}, static_cast<std::uint32_t>(abandoned_.size())};
+  machine::set_places now{places_, {}, static_cast<std::uint32_t>(orphans_.size())};
   for (const auto& [fence, r] : running_) now.hung += r.is_removed && !r.by.apart;
   for (const auto& [name, r] : runners_)
     if (r.apart) now.apart.push_back(name);
@@ -84,38 +87,25 @@ void job_calls::end_runner(const cancel_call& c) {
   for (auto& [fence, r] : running_)
     if (r.by.stream == c.id) r.told_to_stop = true;
   if (c.ends_runs) return ctx_.reply(c.id, wire::done{});
-  if (std::erase_if(abandoned_, [&](const auto& r) { return r.second == c.id; }) != 0) places_are_news_ = true;
+  if (std::erase_if(orphans_, [&](const auto& r) { return r.second == c.id; }) != 0) places_are_news_ = true;
   for (auto it = running_.begin(); it != running_.end();) {
     if (it->second.by.stream != c.id) {
       ++it;
       continue;
     }
-    give_up(it->first, it->second, "the runner went away", true);
+    const auto& [fence, r] = *it;
+    if (r.is_removed) places_are_news_ = true;
+    const auto took = std::max(ctx_.now.wall - r.began, std::chrono::milliseconds(0));
+    tell(machine::finish_run{r.job, fence, machine::outcome::aborted, "the runner went away", r.began, took, {}, true});
     it = running_.erase(it);
   }
 }
 
-void job_calls::abandon(std::uint64_t fence, const run& r) {
-  if (r.by.apart) return;
-  abandoned_[fence] = r.by.stream;
-  places_are_news_ = true;
-}
-
-// The leader counts all runs except the abandoned ones.
+// The leader counts all runs except those of earlier sessions.
 bool job_calls::lacks_slot(const runner& r) const {
-  if (r.apart || abandoned_.empty()) return false;
+  if (r.apart || orphans_.empty()) return false;
   const auto active = std::ranges::count_if(running_, [](const auto& x) { return !x.second.by.apart; });
-  return abandoned_.size() + static_cast<std::size_t>(active) >= places_;
-}
-
-void job_calls::give_up(std::uint64_t fence, const run& r, std::string why, bool ended) {
-  if (r.is_removed) places_are_news_ = true;
-  if (!ended) {
-    abandon(fence, r);
-    tell_places();  // Otherwise, the leader would fill the slot as soon as it sees the outcome.
-  }
-  const auto took = std::max(ctx_.now.wall - r.began, std::chrono::milliseconds(0));
-  tell(machine::finish_run{r.job, fence, machine::outcome::aborted, std::move(why), r.began, took, {}, ended});
+  return orphans_.size() + static_cast<std::size_t>(active) >= places_;
 }
 
 // Another node gets it.
@@ -138,12 +128,6 @@ instant job_calls::begin_of(const machine::run_claimed& c) const {
   if (c.begins <= c.run.claimed) return now;
   const auto latest = now + (c.begins - c.run.claimed);
   return std::clamp(now + (c.begins - ctx_.now.wall), latest - trusted, latest);
-}
-
-void job_calls::tick() {
-  while (const auto fence = cancelled_.take_due(ctx_.now.steady))
-    if (const auto r = running_.extract(*fence)) give_up(*fence, r.mapped(), machine::ignored_stop, false);
-  start_pending();
 }
 
 void job_calls::start_pending() {
@@ -172,8 +156,8 @@ void job_calls::start_pending() {
 void job_calls::on_cancelled(const machine::run_cancelled& c) {
   if (c.run.session != session_.epoch()) return;
   if (const auto r = running_.find(c.run.fence); r != running_.end()) {
-    if (!r->second.by.bounded) cancelled_.add(replica_->machine(), c.run, ctx_.now.steady);
-    return ctx_.reply(r->second.by.stream, wire::stop_job{c.run.job, c.run.fence, c.run.cancelled_explicitly}, false);
+    r->second.is_abandoned = c.run.what.has_value();
+    return ctx_.reply(r->second.by.stream, wire::stop_job{c.run.job, c.run.fence, r->second.is_abandoned}, false);
   }
   if (std::erase_if(pending_, [&](const auto& p) { return p.second.run.fence == c.run.fence; }) != 0)
     hand_back(c.run, "it had not begun");
@@ -185,7 +169,8 @@ void job_calls::on_finished(const machine::run_finished& f) {
 
 void job_calls::on_removed(const std::string& job) {
   for (auto& [fence, r] : running_)
-    if (r.job == job) r.is_removed = places_are_news_ = true;
+    if (r.job == job && jobs_in(replica_->machine()).find_run(job, fence) == nullptr)
+      r.is_removed = places_are_news_ = true;
 }
 
 void job_calls::on_lapsed(session_epoch old) {
@@ -200,7 +185,8 @@ void job_calls::on_lapsed(session_epoch old) {
       if (begins) begun.push_back(fence);
   }
   for (const auto& [fence, r] : std::exchange(running_, {})) {
-    abandon(fence, r);
+    if (!r.by.apart) orphans_[fence] = r.by.stream;
+    places_are_news_ = true;
     ctx_.reply(r.by.stream, wire::stop_job{r.job, fence}, false);
   }
   seen_.clear();
@@ -217,13 +203,14 @@ void job_calls::finish(call_id id, const wire::finish_job& f) {
   machine::fit_to_limits(end, ctx_.opt->limits);
   end.draining = closed_.has_value();
   if (local_.finish(id, end)) return;
-  if (abandoned_.erase(end.fence) != 0) places_are_news_ = true;
+  if (orphans_.erase(end.fence) != 0) places_are_news_ = true;
   const auto it = running_.find(f.run.fence);
   if (it == running_.end())
     return ctx_.refuse(
         id, errc::lock_lost,
-        fmt::format("run {} of {} no longer belongs to this node: its lease expired, or the node abandoned it",
-                    f.run.fence, f.run.id));
+        fmt::format(
+            "run {} of {} no longer belongs to this node: its lease expired, or its outcome was already reported",
+            f.run.fence, f.run.id));
   if (end.what == machine::outcome::unavailable) seen_[end.fence] = false;
   end.cut_off = end.cut_off || it->second.told_to_stop;
   if (it->second.is_removed) places_are_news_ = true;
@@ -263,12 +250,17 @@ void job_calls::on_answer(const outbox::answered& a) {
 }
 
 void job_calls::on_installed(const machine::machine& m) {
-  for (const auto& [id, j] : jobs_in(m).all())
-    for (const auto& r : j.running) {
+  for (const auto* claimed : jobs_in(m).running_in(session_.epoch())) {
+    const auto& r = *claimed;
+    if (!r.removed && !r.cancelled) {
+      const auto& j = *jobs_in(m).find(r.job);
       const bool is_first = !r.by_hand && r.attempt == 1 && r.version == j.version;
       on_claimed({r, j.config.runner, j.config.params, is_first ? r.scheduled + machine::delay_of(j) : r.claimed});
-      if (r.cancelled) on_cancelled({r});
+    } else if (!seen_.contains(r.fence) && !running_.contains(r.fence)) {
+      hand_back(r, "it had not begun");
     }
+    if (r.cancelled) on_cancelled({r});
+  }
 }
 
 void job_calls::close(std::string why) {
@@ -285,24 +277,14 @@ void job_calls::ask_to_stop() {
   }
 }
 
-void job_calls::abort() {
-  local_.abort();
-  std::erase_if(running_, [&](const auto& r) {
-    if (is_repeated(r.second)) return false;
-    give_up(r.first, r.second, machine::ignored_stop, false);
-    return true;
-  });
+bool job_calls::idle() const {
+  return std::ranges::all_of(running_, [](const auto& r) { return r.second.is_abandoned; }) && local_.idle() &&
+         has_told_all();
 }
 
 bool job_calls::has_bounded_run() const {
-  return std::ranges::any_of(running_, [](const auto& r) { return r.second.by.bounded; }) ||
+  return std::ranges::any_of(running_, [](const auto& r) { return r.second.by.bounded && !r.second.is_abandoned; }) ||
          std::ranges::any_of(finishing_, [](const auto& f) { return f.second.bounded; });
-}
-
-bool job_calls::is_repeated(const run& r) const {
-  const auto& jobs = jobs_in(replica_->machine()).all();
-  const auto job = jobs.find(r.job);
-  return job != jobs.end() && job->second.config.rerun_if_lost;
 }
 
 }  // namespace coterie::engine

@@ -3,7 +3,6 @@
 // (docs/services/jobs.md). That a scheduled time runs at most once rests on it.
 #pragma once
 
-#include <algorithm>
 #include <map>
 #include <optional>
 #include <set>
@@ -14,7 +13,6 @@
 #include "kernel/log/replica.hpp"
 #include "kernel/members/session.hpp"
 #include "kernel/requests/outbox.hpp"
-#include "services/jobs/cancelled_runs.hpp"
 #include "services/jobs/local_jobs.hpp"
 
 namespace coterie::engine {
@@ -37,13 +35,10 @@ class job_calls final : public proposer {
   void on_removed(const std::string& job);
   void on_session();  ///< a new epoch is open: tell it which runners are here
   void on_renewed() { start_pending(); }
-  /// Starts the runs that are due, and aborts those that have ignored a cancellation.
-  void tick();
+  void tick() { start_pending(); }
   /// How many runs begin here at once, when that is news to the log.
   void tell_places();
-  instant next_wake() const {
-    return std::min(cancelled_.next_wake(), pending_.empty() || !session_.valid() ? never : pending_.begin()->first);
-  }
+  instant next_wake() const { return pending_.empty() || !session_.valid() ? never : pending_.begin()->first; }
   void on_lapsed(session_epoch old);
   void on_ended(session_epoch e) { left_.erase(e); }
   /// A Close of a session of this process that was given up: it says which runs had begun.
@@ -56,13 +51,11 @@ class job_calls final : public proposer {
     local_.open();
   }
   void ask_to_stop();
-  /// What still runs is recorded as aborted, and is not the cluster's any more. A run that is to be repeated stays
-  /// until its code has ended: only then may another node begin it.
-  void abort();
   /// No end of a run is on its way to the log.
-  bool has_told_all() const { return finishing_.empty() && local_.idle(); }
+  bool has_told_all() const { return finishing_.empty(); }
   bool is_running() const { return !running_.empty(); }
-  bool idle() const { return running_.empty() && has_told_all(); }
+  /// Returns true if a drain has nothing to wait for. It does not wait for abandoned runs.
+  bool idle() const;
   /// Returns true if a run of a bounded runner is executing, or its outcome is not committed yet.
   bool has_bounded_run() const;
 
@@ -78,17 +71,14 @@ class job_calls final : public proposer {
     runner by;
     wall_time began;
     bool told_to_stop = false;  // not by a person: it may be the cluster's again
-    bool is_removed = false;    // Its job was removed, so the leader no longer counts it.
+    bool is_removed = false;    // Its job was removed below level 10, so the leader no longer counts it.
+    bool is_abandoned = false;
   };
   void start_pending();
-  /// Keeps the slot of a run that is over for the cluster, until its runner reports that its code has returned.
-  void abandon(std::uint64_t fence, const run&);
   bool lacks_slot(const runner&) const;
-  void give_up(std::uint64_t fence, const run&, std::string why, bool ended);
   instant begin_of(const machine::run_claimed&) const;
   void tell(machine::command_body body);
   void announce(const std::string& name);
-  bool is_repeated(const run&) const;
   void hand_back(const machine::job_run_record&, std::string why);
 
   context& ctx_;
@@ -108,9 +98,8 @@ class job_calls final : public proposer {
   std::map<std::uint64_t, run> running_;                  // by fence, of the present epoch
   std::map<std::uint64_t, bool> seen_;  // runs of the present epoch, not over in the log; true = it has begun
   std::map<session_epoch, std::vector<std::uint64_t>> left_;  // given up, not closed yet: what had begun there
-  // The fencing token and the runner's stream of each abandoned run that still occupies a slot, from any session.
-  std::map<std::uint64_t, call_id> abandoned_;
-  cancelled_runs cancelled_;
+  // The fencing token and the runner's stream of each run of an earlier session that still occupies a slot.
+  std::map<std::uint64_t, call_id> orphans_;
   struct ending {
     call_id call;
     std::uint64_t fence = 0;

@@ -1,6 +1,7 @@
 #include "services/jobs/job_conditions.hpp"
 
 #include <algorithm>
+#include <chrono>
 #include <set>
 #include <string>
 #include <string_view>
@@ -9,7 +10,6 @@
 
 #include <fmt/format.h>
 
-#include "services/jobs/cancelled_runs.hpp"
 #include "services/jobs/due.hpp"
 #include "services/jobs/jobs.hpp"
 #include "services/jobs/placement.hpp"
@@ -117,12 +117,11 @@ void add_jobs_without_parent(const machine::job_table& jobs, wire::conditions& a
   all.back().count = count;
 }
 
-// A cancelled run with rerun_if_lost stays active for as long as its handler hangs.
 bool is_full_with_hung_handler(const machine::machine& m, session_epoch epoch, std::string_view runner) {
   const machine::node_places slots(jobs_in(m), m.who());
-  const auto stays_active = [&](const auto* run) { return run->cancelled_explicitly && !may_abort(m, *run); };
+  const auto is_hung = [&](const auto* run) { return should_have_returned(*run); };
   return slots.is_blocked(epoch, runner) ||
-         (slots.free(epoch, runner) == 0 && std::ranges::any_of(slots.occupants(epoch, runner), stays_active));
+         (slots.free(epoch, runner) == 0 && std::ranges::any_of(slots.occupants(epoch, runner), is_hung));
 }
 
 void add_jobs_behind_hung_handlers(const machine::machine& m, wall_time now, wire::conditions& all) {
@@ -154,7 +153,48 @@ void add_jobs_behind_hung_handlers(const machine::machine& m, wall_time now, wir
       "if they hang, restart their process, or start another one with the runner", ids));
   all.back().count = count;
 }
+
+// A drain may still be waiting for a run, and a run may remove and schedule its own job, so neither proves a hang.
+bool seems_hung(const machine::job_record& job, const machine::job_run_record& run, wall_time now) {
+  constexpr std::chrono::seconds time_to_stop{10}, time_to_drain{60};
+  const auto since = std::max(run.interrupted_at, run.claimed);
+  if (!(run.cancelled || run.drained || run.removed) || now - since < time_to_stop) return false;
+  const bool holds_up_run = !job.owed.empty() || job.last > since || (job.next && *job.next + delay_of(job) < now);
+  return run.cancelled || holds_up_run || (run.drained && now - since >= time_to_drain);
+}
+
+void collect_hung_runs(const machine::machine& m, wall_time now, job_sample& hung) {
+  for (const auto id : jobs_in(m).ids_with_runs()) {
+    const auto* job = jobs_in(m).find(id);
+    if (job == nullptr || job->config.on_overlap == machine::overlap_policy::allow) continue;
+    const auto run = std::ranges::find_if(job->running, [&](const auto& r) { return seems_hung(*job, r, now); });
+    if (run == job->running.end()) continue;
+    const auto* member = m.who().member(run->node);
+    const auto* event = run->cancelled ? "cancellation" : run->drained ? "drain" : "removal";
+    hung.ids.emplace_back(id);
+    hung.described.push_back(fmt::format("{} (on {}, despite a {})", id,
+                                         run->instance.empty() && member != nullptr ? member->name : run->instance,
+                                         event));
+  }
+}
 }  // namespace
+
+void add_hung_handlers(const machine::machine* cluster, const machine::machine& local, wall_time now,
+                       wire::conditions& all) {
+  job_sample hung;
+  if (cluster != nullptr) collect_hung_runs(*cluster, now, hung);
+  collect_hung_runs(local, now, hung);
+  const auto count = hung.ids.size();
+  if (count == 0) return;
+  hung.ids.resize(std::min(count, max_collected_jobs));
+  const auto subject = count == 1 ? "a job is blocked by a handler that has"
+                                  : fmt::format("{} jobs are blocked by handlers that have", count);
+  all.push_back(wire::make_condition(
+      "job_handler_hung", fmt::format("{} not returned: {}", subject, wire::some_names(hung.described, count)),
+      "if a handler hangs, restart its process, or let later runs overlap with it: coterie job cancel --abandon JOB",
+      std::move(hung.ids)));
+  all.back().count = count;
+}
 
 void add_job_conditions(const machine::machine& m, const swim::membership& members, wall_time now,
                         wire::conditions& all) {

@@ -277,7 +277,7 @@ answer job_table::wait(turn& t, map::iterator it, const fire_job& f) {
   });
   if (!waits) return done(0);
   t.happened.emplace_back(run_waits{it->second.owed.back()});
-  if (it->second.config.on_overlap == overlap_policy::cancel_running) stop_runs(t, it, "the next run is due");
+  if (it->second.config.on_overlap == overlap_policy::cancel_running) stop_runs(t, f.id, "the next run is due");
   return done(1);
 }
 
@@ -307,11 +307,10 @@ void job_table::add_to_history(turn& t, job_record& job, job_run_record& run) {
 }
 
 answer job_table::finish(turn& t, const finish_run& c) {
-  const auto it = jobs_.find(c.id);
-  if (it == jobs_.end()) return none(c.id);
-  const auto& running = it->second.running;
-  const auto at = std::ranges::find(running, c.fence, &job_run_record::fence);
-  if (at == running.end())
+  const auto* job = find_with_runs(c.id);
+  if (job == nullptr) return none(c.id);
+  const auto* at = find_run(c.id, c.fence);
+  if (at == nullptr)
     return refuse(
         errc::not_found,
         fmt::format("the job '{}' has no such run: the run has already finished or was recorded as lost", c.id));
@@ -322,8 +321,8 @@ answer job_table::finish(turn& t, const finish_run& c) {
   auto run = *at;
   run.what = c.what;
   // What the cluster interrupted is lost, unless it may be tried again as a failure.
-  if (is_interrupted(t, c, it->second.config) && !run.cancelled &&
-      (c.what == outcome::aborted || (c.what == outcome::failed && run.retry >= it->second.config.retries)))
+  if (is_interrupted(t, c, job->config) && !run.cancelled &&
+      (c.what == outcome::aborted || (c.what == outcome::failed && run.retry >= job->config.retries)))
     run.what = outcome::lost;
   const auto message = run.cancelled && !c.message.empty() ? run.message + ": " + c.message
                        : run.cancelled                     ? run.message
@@ -333,11 +332,11 @@ answer job_table::finish(turn& t, const finish_run& c) {
     run.started = c.started;
     run.took = c.took;
   }
-  if (!c.output.empty()) {
+  if (!c.output.empty() && !at->removed && !at->what) {  // Other runs no longer write to a history.
     run.output = static_cast<std::uint32_t>(c.output.size());
-    store_output(t, it->second, run.number, c.output);  // end_run() marks the job as changed.
+    store_output(t, jobs_.at(c.id), run.number, c.output);  // end_run() marks the job as changed.
   }
-  end_run(t, it, std::move(run));
+  close_run(t, std::move(run));
   return done();
 }
 
@@ -404,10 +403,8 @@ void job_table::end_run(turn& t, map::iterator it, job_run_record run) {
 
 std::vector<const job_run_record*> job_table::running_in(session_epoch epoch) const {
   std::vector<const job_run_record*> out;
-  for (auto it = running_.lower_bound({epoch, {}, 0}); it != running_.end() && std::get<0>(*it) == epoch; ++it) {
-    const auto& runs = jobs_.find(std::get<1>(*it))->second.running;
-    out.push_back(&*std::ranges::find(runs, std::get<2>(*it), &job_run_record::fence));
-  }
+  for (auto it = running_.lower_bound({epoch, {}, 0}); it != running_.end() && std::get<0>(*it) == epoch; ++it)
+    out.push_back(find_run(std::get<1>(*it), std::get<2>(*it)));
   return out;
 }
 
@@ -418,8 +415,7 @@ void job_table::end_session(turn& t, session_epoch epoch, outcome what, const st
     const bool began = begun == nullptr || std::find(begun->begin(), begun->end(), run.fence) != begun->end();
     run.what = began ? what : outcome::unavailable;
     if (!began) run.message = "its node had no session any more when it was to begin";
-    const auto it = jobs_.find(run.job);
-    end_run(t, it, std::move(run));
+    close_run(t, std::move(run));
   }
   disown(t, epoch);
 }
@@ -427,6 +423,7 @@ void job_table::end_session(turn& t, session_epoch epoch, outcome what, const st
 // ---- orders --------------------------------------------------------------------------------------------------------
 
 answer job_table::order(turn& t, const order_job& c, const registry& who) {
+  if (c.what == job_order::cancel || c.what == job_order::abandon) return cancel(t, c.id, c.what == job_order::abandon);
   const auto it = jobs_.find(c.id);
   if (it == jobs_.end()) return none(c.id);
   switch (c.what) {
@@ -437,7 +434,8 @@ answer job_table::order(turn& t, const order_job& c, const registry& who) {
     case job_order::run:
       return run(t, it, who);
     case job_order::cancel:
-      return cancel(t, it);
+    case job_order::abandon:
+      break;
   }
   return refuse(errc::bad_argument, "internal error: the job operation is unknown; report this as a bug in coterie");
 }
@@ -511,22 +509,33 @@ answer job_table::run_unscheduled(turn& t, map::iterator it, const fire_job& f) 
   return done(skipped ? 0 : 1);
 }
 
-answer job_table::cancel(turn& t, map::iterator it) {
-  constexpr auto why = "cancelled";
-  std::size_t n = 0;
-  change(it, [&](job_record& job) {
-    n = job.owed.size();
-    for (auto& run : std::exchange(job.owed, {}))
-      if (run.attempt == 0) pass_over(t, job, std::move(run), why);
-  });
-  return done(n + stop_runs(t, it, why, t.level >= level_with::aborted_cancellations));
+answer job_table::cancel(turn& t, const std::string& id, bool abandons) {
+  const auto* job = find_with_runs(id);
+  if (job == nullptr) return none(id);
+  if (abandons && job->abandoned.size() + job->running.size() > t.max.running_per_job)
+    return refuse(errc::limit,
+                  fmt::format("{} abandoned runs of the job '{}' are still executing: restart their processes",
+                              job->abandoned.size(), id));
+  const auto waiting = job->removed ? 0 : discard_owed(t, jobs_.find(id));
+  return done(waiting + (abandons ? abandon_runs(t, id)
+                                  : stop_runs(t, id, "cancelled", t.level >= level_with::aborted_cancellations)));
 }
 
-std::size_t job_table::stop_runs(turn& t, map::iterator it, const std::string& why, bool explicitly) {
-  std::vector<job_run_record> told;
+std::size_t job_table::discard_owed(turn& t, map::iterator it) {
+  const auto n = it->second.owed.size();
   change(it, [&](job_record& job) {
+    for (auto& run : std::exchange(job.owed, {}))
+      if (run.attempt == 0) pass_over(t, job, std::move(run), "cancelled");
+  });
+  return n;
+}
+
+std::size_t job_table::stop_runs(turn& t, const std::string& id, const std::string& why, bool explicitly) {
+  std::vector<job_run_record> told;
+  change_runs(id, [&](job_record& job) {
     for (auto& run : job.running) {
       if (explicitly ? run.cancelled_explicitly : run.cancelled) continue;
+      if (t.level >= level_with::lingering_runs && !run.cancelled) run.interrupted_at = t.stamp;
       run.cancelled = true;
       run.cancelled_explicitly = explicitly;
       run.message = why;

@@ -101,7 +101,8 @@ void job_table::set_back(wall_time now) {
   std::set<std::string_view> waiting;
   for (const auto& [from, id] : with_owed_)
     if (from > now) waiting.insert(id);
-  for (const auto& [session, id, fence] : running_) waiting.insert(id);  // others may wait behind these
+  for (const auto id : ids_with_runs())
+    if (jobs_.contains(id)) waiting.insert(id);  // others may wait behind these
   for (const auto id : waiting)
     change(jobs_.find(id), [&](job_record& job) {
       for (auto& run : job.owed) run.not_before = std::min(run.not_before, now);

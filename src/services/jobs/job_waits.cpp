@@ -27,8 +27,8 @@ std::vector<std::string_view> job_table::waiting_since(wall_time since) const {
   };
   // A run that waits for the end of another is in no line.
   id_set blocked;
-  for (const auto& [session, id, fence] : running_)
-    if (line_of(*find(id)).empty() && has_waited(id)) blocked.insert(id);
+  for (const auto id : ids_with_runs())
+    if (const auto* job = find(id); job != nullptr && line_of(*job).empty() && has_waited(id)) blocked.insert(id);
   std::vector<std::string_view> all(blocked.begin(), blocked.end());
   for (const auto& [first, name] : lines_.heads()) {
     if (first > since) break;

@@ -33,6 +33,7 @@ enum JobOrderKind {
   resume @1;
   run @2;
   cancel @3;
+  abandon @4 $C.since("lingering_runs");
 }
 
 enum DstGap {
@@ -237,7 +238,10 @@ struct JobRun $C.custom {  # H, job, run number: one line of a job's history
   follows @24 :Bool;  # beside byHand: it comes after the success of another job
   instance @25 :Text;
   cancelledExplicitly @26 :Bool;
-  followsOnce @27 :Bool;
+  removed @27 :Bool;
+  drained @28 :Bool;
+  interruptedAt @29 :Int64;
+  followsOnce @30 :Bool;
 }
 
 struct JobOutput $C.custom {  # O, job, run number: what the newest runs printed
@@ -281,6 +285,8 @@ struct JobRecord $C.custom {  # j, id
   recorded @20 :Int64;  # when its history got a line, the last time
   succeeded @21 :Int64;  # 0 = never, or not known
   outputsFirst @22 :UInt64;  # No run with a lower number has stored output.
+  abandoned @23 :List(JobRun);
+  removed @24 :Bool;
 }
 
 struct JobSuccess {

@@ -16,7 +16,7 @@ std::vector<const job_record*> job_table::soonest(std::size_t max) const {
   std::vector<const job_record*> r;
   std::set<std::string_view> taken;
   const auto take = [&](std::string_view id) {
-    if (r.size() < max && taken.insert(id).second) r.push_back(find(id));
+    if (r.size() < max && jobs_.contains(id) && taken.insert(id).second) r.push_back(find(id));
   };
   for (auto run = running_.begin(); run != running_.end() && r.size() < max; ++run) take(std::get<1>(*run));
   for (auto next = by_next_.begin(); next != by_next_.end() && r.size() < max; ++next) take(next->second);
@@ -59,7 +59,8 @@ void job_table::unlink(map::const_iterator it) {
 }
 
 void job_table::add_run(const job_run_record& run) {
-  if (!running_.emplace(run.session, jobs_.find(run.job)->first, run.fence).second) return;
+  const auto& id = (jobs_.contains(run.job) ? jobs_ : removed_).find(run.job)->first;
+  if (!running_.emplace(run.session, id, run.fence).second) return;
   auto& n = runs_[run.session];
   ++n.all;
   n.in_places += !run.apart;
@@ -147,7 +148,7 @@ answer job_table::schedule(turn& t, const schedule_job& c, const registry& who) 
 void job_table::add(turn& t, job_record job) {
   auto id = job.id;
   job.created = t.stamp;
-  link(jobs_.emplace(id, std::move(job)).first);
+  link(adopt_runs(std::move(job)));
   changed_.mark(id);
   t.happened.emplace_back(job_changed{std::move(id)});
 }
@@ -223,11 +224,10 @@ void job_table::remove(turn& t, map::iterator it) {
   const auto id = it->first;
   const auto& job = it->second;
   unlink(it);
-  for (const auto& run : job.running) remove_run(run);
   const auto end = job.history_first + job.history_count;
   erase_runs(t, history_key, id, job.history_first, end);
   erase_runs(t, output_key, id, std::max<std::uint64_t>(job.outputs_first, 1), end);  // Run numbers begin with 1.
-  jobs_.erase(it);
+  retire(t, it);
   changed_.mark(id);
   t.happened.emplace_back(job_changed{id, true});
 }
@@ -255,16 +255,17 @@ answer job_table::forget(turn& t) {
 // ---- storage -------------------------------------------------------------------------------------------------------
 
 void job_table::restore(const job_record& r) {
-  if (const auto it = jobs_.find(r.id); it != jobs_.end()) return;  // not written by this machine
-  const auto it = jobs_.emplace(r.id, r).first;
+  if (find_with_runs(r.id) != nullptr) return;  // not written by this machine
+  const auto it = (r.removed ? removed_ : jobs_).emplace(r.id, r).first;
   if (!owners_) it->second.owner = {};
-  link(it);
+  if (!r.removed) link(it);
   for (const auto& run : r.running) add_run(run);
+  for (const auto& run : r.abandoned) add_run(run);
 }
 
 void job_table::collect(std::vector<write>& out) {
   changed_.drain([&](const std::string& id) {
-    if (const auto* job = find(id)) return void(out.emplace_back(put{*job}));
+    if (const auto* job = find_with_runs(id)) return void(out.emplace_back(put{*job}));
     job_record gone;
     gone.id = id;
     out.emplace_back(erase{key_of(gone)});
@@ -273,6 +274,7 @@ void job_table::collect(std::vector<write>& out) {
 
 void job_table::add_to(digest_builder& d) const {
   for (const auto& [id, job] : jobs_) d.add(job);
+  for (const auto& [id, job] : removed_) d.add(job);
 }
 
 }  // namespace coterie::machine

@@ -40,6 +40,10 @@ class job_table final : public service_state {
   /// Returns the number of jobs that cannot be forgotten to make room for new ones.
   std::size_t quota_used() const { return jobs_.size() - done_.size(); }
   const job_record* find(std::string_view id) const;
+  /// Like find(), but also returns the record of a removed job that still has runs.
+  const job_record* find_with_runs(std::string_view id) const;
+  /// Returns an active or abandoned run, or null.
+  const job_run_record* find_run(std::string_view id, std::uint64_t fence) const;
   /// Those that run, then those that are due next, then others.
   std::vector<const job_record*> soonest(std::size_t max) const;
 
@@ -81,7 +85,10 @@ class job_table final : public service_state {
   using id_set = std::set<std::string_view>;
   /// Runs that a session was given and has not ended.
   run_count runs_of(session_epoch) const;
+  /// Returns the runs whose code may be executing in a session, including abandoned ones and those of removed jobs.
   std::vector<const job_run_record*> running_in(session_epoch) const;
+  /// Returns the ids that have such runs in any session.
+  id_set ids_with_runs() const;
   /// Whether this one of its owed runs may begin, as far as the others are concerned.
   bool may_begin(const job_record&, const job_run_record&) const;
   /// Its runs follow one another, and none is skipped for that.
@@ -176,8 +183,9 @@ class job_table final : public service_state {
   answer run_unscheduled(turn&, map::iterator, const fire_job&);
   answer pause(turn&, map::iterator);
   answer resume(turn&, map::iterator, const order_job&, const registry&);
-  answer cancel(turn&, map::iterator);
-  std::size_t stop_runs(turn&, map::iterator, const std::string& why, bool explicitly = false);
+  answer cancel(turn&, const std::string& id, bool abandons);
+  std::size_t discard_owed(turn&, map::iterator);
+  std::size_t stop_runs(turn&, const std::string& id, const std::string& why, bool explicitly = false);
   void pass_over(turn&, job_record&, job_run_record, const std::string& why);
   void end_run(turn&, map::iterator, job_run_record ended);
   void add_to_history(turn&, job_record&, job_run_record&);
@@ -185,6 +193,17 @@ class job_table final : public service_state {
   using run_key = bytes (*)(std::string_view job, std::uint64_t number);
   /// Erases the rows that `key` names for the run numbers from `first` to before `end`.
   static void erase_runs(turn&, run_key key, std::string_view job, std::uint64_t first, std::uint64_t end);
+  // ---- lingering_runs.cpp ----
+  /// Like change(), but also for a removed job, whose record goes with its last run.
+  void change_runs(const std::string& id, const std::function<void(job_record&)>&);
+  /// Takes a job out of jobs_, and keeps its runs.
+  void retire(turn&, map::iterator);
+  /// Puts a new job into jobs_, with the runs that its id still has.
+  map::iterator adopt_runs(job_record);
+  std::size_t abandon_runs(turn&, const std::string& id);
+  void mark_drained(turn&, session_epoch);
+  /// Ends any run that find_run() returns.
+  void close_run(turn&, job_run_record ended);
   // ---- job_outcomes.cpp ----
   std::vector<std::string_view> followers_of(std::string_view id) const;
   bool begins_with_one_time_job(std::string_view id) const;
@@ -207,7 +226,9 @@ class job_table final : public service_state {
   void abolish_owners();
 
   map jobs_;
-  // Derived; the views are of jobs_.
+  // Removed jobs that still have runs, so the limit on a session's runs bounds them. No id is in both maps.
+  map removed_;
+  // Derived; the views are of the keys of these maps.
   using time_set = std::set<std::pair<wall_time, std::string_view>>;
   time_set by_next_;
   time_set with_owed_;  // jobs with owed runs that may begin, and from when on

@@ -74,10 +74,8 @@ machine::applied local_jobs::apply(machine::command_body body, bool of_session) 
   for (const auto& h : done.happened) {
     if (const auto* x = get_if<machine::run_claimed>(&h)) on_claimed(*x);
     if (const auto* x = get_if<machine::run_cancelled>(&h))
-      if (const auto r = running_.find(x->run.fence); r != running_.end()) {
-        if (!r->second.by.bounded) cancelled_.add(state_, x->run, ctx_.now.steady);
-        ctx_.reply(r->second.by.stream, wire::stop_job{x->run.job, x->run.fence, x->run.cancelled_explicitly}, false);
-      }
+      if (const auto r = running_.find(x->run.fence); r != running_.end())
+        ctx_.reply(r->second.stream, wire::stop_job{x->run.job, x->run.fence, x->run.what.has_value()}, false);
   }
   keep(state_.take_writes());
   next_ = ctx_.now.steady;
@@ -100,8 +98,7 @@ void local_jobs::keep(std::vector<machine::write> writes) {
 }
 
 void local_jobs::tick() {
-  while (const auto fence = cancelled_.take_due(ctx_.now.steady)) abort_run(*fence);
-  if (ctx_.now.steady < next_duty()) return;
+  if (ctx_.now.steady < next_wake()) return;
   follow_clock();
   const auto now = look().now;
   auto due = state_.duties(look(), at_once);
@@ -113,8 +110,8 @@ void local_jobs::tick() {
 
 // ---- runs ----------------------------------------------------------------------------------------------------------
 
-void local_jobs::on_runner(const std::string& name, call_id stream, bool bounded) {
-  runners_[name] = {stream, bounded};
+void local_jobs::on_runner(const std::string& name, call_id stream) {
+  runners_[name] = stream;
   if (session_) apply(machine::register_runner{name}, true);
 }
 
@@ -122,20 +119,26 @@ void local_jobs::on_runner(const std::string& name, call_id stream, bool bounded
 void local_jobs::on_runner_gone(const std::string& name, bool ends_runs) {
   const auto removed = runners_.extract(name);
   if (!removed || !session_) return;
-  if (!ends_runs) std::erase_if(running_, [&](const auto& r) { return r.second.by.stream == removed.mapped().stream; });
   apply(machine::unregister_runner{name}, true);
   std::vector<std::string> gone;
   for (const auto& [id, j] : jobs_in(state_).all())
     if (j.config.runner == name) gone.push_back(id);
   for (auto& id : gone) apply(machine::unschedule_job{std::move(id)});
+  if (ends_runs) return;
+  for (const auto& [fence, r] : std::exchange(running_, {}))
+    if (r.stream != removed.mapped())
+      running_.emplace(fence, r);
+    else
+      apply(machine::finish_run{r.job, fence, machine::outcome::aborted, "the runner went away", ctx_.now.wall, {}},
+            true);
 }
 
 void local_jobs::on_claimed(const machine::run_claimed& c) {
-  const auto by = runners_.at(c.runner);
-  running_[c.run.fence] = {c.run.job, by};
+  const auto stream = runners_.at(c.runner);
+  running_[c.run.fence] = {c.run.job, stream};
   wire::run_job begins{c.run, c.params, 0, true};
   begins.run.session = {};
-  ctx_.reply(by.stream, std::move(begins), false);
+  ctx_.reply(stream, std::move(begins), false);
 }
 
 bool local_jobs::finish(call_id id, const machine::finish_run& f) {
@@ -143,7 +146,7 @@ bool local_jobs::finish(call_id id, const machine::finish_run& f) {
   if (!known) return false;
   auto end = f;
   end.cut_off = known.mapped().told_to_stop;
-  apply(std::move(end), true);  // its job may be gone
+  apply(std::move(end), true);
   ctx_.reply(id, wire::done{});
   return true;
 }
@@ -151,24 +154,18 @@ bool local_jobs::finish(call_id id, const machine::finish_run& f) {
 void local_jobs::ask_to_stop() {
   for (auto& [fence, r] : running_) {
     r.told_to_stop = true;
-    ctx_.reply(r.by.stream, wire::stop_job{r.job, fence}, false);
+    ctx_.reply(r.stream, wire::stop_job{r.job, fence}, false);
   }
 }
 
-void local_jobs::abort() {
-  while (!running_.empty()) abort_run(running_.begin()->first);
-}
-
-void local_jobs::abort_run(std::uint64_t fence) {
-  if (const auto r = running_.extract(fence))
-    apply(
-        machine::finish_run{r.mapped().job, fence, machine::outcome::aborted, machine::ignored_stop, ctx_.now.wall, {}},
-        true);
+bool local_jobs::idle() const {
+  return std::ranges::all_of(jobs_in(state_).running_in(session_), [](const auto* r) { return r->what.has_value(); });
 }
 
 void local_jobs::close() {
   if (std::exchange(closed_, true)) return;
   for (const auto& [id, j] : jobs_in(state_).all()) rest(id);
+  if (session_) apply(machine::set_activity{false}, true);
 }
 
 void local_jobs::rest(const std::string& id) {
@@ -183,6 +180,7 @@ void local_jobs::rest(const std::string& id) {
 
 void local_jobs::open() {
   if (!std::exchange(closed_, false)) return;
+  if (session_) apply(machine::set_activity{true}, true);
   for (const auto& id : std::exchange(resting_, {}))
     if (has(id)) apply(machine::order_job{id, machine::job_order::resume});
 }
@@ -223,6 +221,12 @@ void local_jobs::add(call_id id, machine::schedule_job job) {
 
 void local_jobs::remove(call_id id, const std::string& job) {
   answer(id, apply(machine::unschedule_job{job}).result, wire::done{});
+}
+
+bool local_jobs::takes(const wire::order_job& order) const {
+  const auto* job = jobs_in(state_).find_with_runs(order.id);
+  const bool stops_runs = order.what == machine::job_order::cancel || order.what == machine::job_order::abandon;
+  return job != nullptr && (!job->removed || (stops_runs && !job->running.empty()));
 }
 
 void local_jobs::order(call_id id, const std::string& job, machine::job_order what) {

@@ -3,7 +3,6 @@
 // this node's word.
 #pragma once
 
-#include <algorithm>
 #include <map>
 #include <optional>
 #include <set>
@@ -13,7 +12,6 @@
 
 #include "kernel/context.hpp"
 #include "machine/machine.hpp"
-#include "services/jobs/cancelled_runs.hpp"
 #include "services/jobs/jobs.hpp"
 #include "services/jobs/protocol.hpp"
 
@@ -25,6 +23,9 @@ class local_jobs {
 
   void add(call_id, machine::schedule_job);
   bool has(std::string_view id) const { return jobs_in(state_).all().contains(id); }
+  /// Returns true if the order is for a local job, or for an active run of a removed one.
+  bool takes(const wire::order_job&) const;
+  const machine::machine& state() const { return state_; }
   void remove(call_id, const std::string& id);
   void order(call_id, const std::string& id, machine::job_order);
   void history(call_id, const wire::job_history&) const;
@@ -33,7 +34,7 @@ class local_jobs {
   std::vector<wire::job_info> list(std::string_view runner) const;
 
   /// Runners of this node, with the streams that their runs are told on.
-  void on_runner(const std::string& name, call_id stream, bool bounded);
+  void on_runner(const std::string& name, call_id stream);
   /// With its jobs. ends_runs: its runs are told to stop by whoever offered it, and say how they ended.
   void on_runner_gone(const std::string& name, bool ends_runs);
   /// False: the run is none of these jobs'.
@@ -43,26 +44,19 @@ class local_jobs {
   void close();
   void open();
   void ask_to_stop();
-  /// What still runs is nobody's from now on.
-  void abort();
-  bool idle() const { return running_.empty(); }
+  /// Returns true if no run is active. Abandoned runs do not count.
+  bool idle() const;
 
   void tick();
-  instant next_wake() const { return std::min(cancelled_.next_wake(), next_duty()); }
+  instant next_wake() const { return jobs_in(state_).all().empty() || closed_ ? never : next_; }
 
  private:
-  struct registration {
-    call_id stream;
-    bool bounded = false;  // See wire::add_runner.
-  };
   struct run {
     std::string job;
-    registration by;
+    call_id stream;
     bool told_to_stop = false;  // as the node takes no work: it may begin again later
   };
   void begin();
-  instant next_duty() const { return jobs_in(state_).all().empty() || closed_ ? never : next_; }
-  void abort_run(std::uint64_t fence);
   machine::outlook look() const;
   void follow_clock();
   /// While the node takes no work, pauses the job if it is recurring, and ends that pause if it no longer is.
@@ -79,11 +73,10 @@ class local_jobs {
   log_index last_;
   session_epoch session_;
   request_seq seq_;
-  std::map<std::string, registration, std::less<>> runners_;
+  std::map<std::string, call_id, std::less<>> runners_;
   std::map<std::uint64_t, run> running_;      // by fence
   std::map<bytes, machine::record> on_disk_;  // histories and outputs: others have them on a disk
   std::set<std::string> resting_;             // paused as the node takes no work
-  cancelled_runs cancelled_;
   instant next_ = instant::min();
   bool closed_ = false;
 };

@@ -14,6 +14,7 @@ sources += files(
   'job_times.cpp',
   'job_waits.cpp',
   'jobs.cpp',
+  'lingering_runs.cpp',
   'local_jobs.cpp',
   'placement.cpp',
   'prepare.cpp',

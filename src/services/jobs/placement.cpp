@@ -46,7 +46,7 @@ std::size_t node_places::free(session_epoch epoch, std::string_view runner) cons
   const auto [own, hung] = slots_of(*s, runner);
   // Runs may queue up in a busy runner, but not behind a handler that should have returned.
   if (has_full_own_slots(epoch, runner) &&
-      (hung != 0 || std::ranges::any_of(occupants(epoch, runner), &job_run_record::cancelled_explicitly)))
+      (hung != 0 || std::ranges::any_of(occupants(epoch, runner), [](auto* r) { return should_have_returned(*r); })))
     return 0;
   const auto occupied = n.in_places + (own != 0 ? 0 : hung);
   return std::min<std::size_t>(left, s->places - std::min<std::size_t>(s->places, occupied));
@@ -66,7 +66,7 @@ std::vector<const job_run_record*> node_places::occupants(session_epoch epoch, s
   const bool has_own_slots = slots_of(*who_.session(epoch), runner).own != 0;
   auto runs = jobs_.running_in(epoch);
   std::erase_if(runs, [&](const job_run_record* run) {
-    return has_own_slots ? jobs_.find(run->job)->config.runner != runner : run->apart;
+    return has_own_slots ? jobs_.find_with_runs(run->job)->config.runner != runner : run->apart;
   });
   return runs;
 }
@@ -146,8 +146,8 @@ wall_time placement::full_since(session_epoch epoch, std::string_view runner) co
   auto since = slots_of(s, runner).hung != 0 ? s.first_offer : wall_time();
   for (const auto* run : before.occupants(epoch, runner)) {
     // Unless a run was repeated or missed, only the lack of a slot can have delayed it.
-    const bool was_on_time =
-        run->attempt == 1 && run->coalesced == 0 && jobs_.find(run->job)->config.on_misfire != misfire_policy::fire_all;
+    const bool was_on_time = run->attempt == 1 && run->coalesced == 0 &&
+                             jobs_.find_with_runs(run->job)->config.on_misfire != misfire_policy::fire_all;
     since = std::max(since, was_on_time ? run->scheduled - milliseconds(1) : run->claimed);
   }
   return since != wall_time() ? since : wall_time::max();  // Otherwise, only other runners' runs are in the way.

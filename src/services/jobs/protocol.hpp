@@ -80,7 +80,7 @@ struct run_job {
 struct stop_job {
   std::string job;
   std::uint64_t fence = 0;
-  bool cancelled_explicitly = false;
+  bool abandoned = false;  ///< The run has ended for the cluster, and only occupies its slot.
 
   static constexpr std::size_t payload_size() { return 0; }
 };
@@ -141,13 +141,15 @@ struct remove_job {
   static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
 };
 
-/// Pauses, resumes, runs or cancels a job.
+/// Pauses, resumes or runs a job, or cancels or abandons its runs.
 struct order_job {
   std::string id;
   machine::job_order what{};
 
   using response_type = job_ordered;
-  static constexpr operation traits() { return {access_mode::write, prerequisite::log, admitted::normally}; }
+  operation traits() const {
+    return operation(access_mode::write, prerequisite::log, admitted::normally).from_level(machine::level_of(what));
+  }
 };
 
 /// Returns the output of the run with this number. The read is linearizable unless `stale` is set.
@@ -190,7 +192,7 @@ struct add_runner {
   std::string runner;
   bool apart = false;       ///< its runs take none of the node's places
   bool local_only = false;  ///< It gets only the runs of this node's local jobs.
-  bool bounded = false;     ///< It kills a run that ignores a stop request, so the node waits for a cancelled run.
+  bool bounded = false;     ///< It kills a run that ignores a stop request, so a stopping node waits longer for it.
 
   using response_type = done;
   static constexpr operation traits() { return {access_mode::write, prerequisite::none, admitted::normally}; }

@@ -54,7 +54,7 @@ void job_service::on_call(const admitted_call& c, wire::request& r) {
                  k.submit(c, machine::unschedule_job{x.id}, respond_done());
                },
                [&](const wire::order_job& x) {
-                 if (local.has(x.id)) return local.order(c.id, x.id, x.what);
+                 if (local.takes(x)) return local.order(c.id, x.id, x.what);
                  const auto respond = [](const committed_write& w) { return wire::job_ordered{w.answer.value}; };
                  k.submit(c, machine::order_job{x.id, x.what}, {respond});
                },
@@ -107,6 +107,8 @@ void job_service::on_applied(const applied_command& a) {
   const bool may_free_slot =
       holds_alternative<machine::register_runner>(a.body) || holds_alternative<machine::set_places>(a.body);
   if (may_free_slot || holds_alternative<machine::order_job>(a.body)) k.leadership.wake_duties();
+  // An abandoned run frees its slot without a happening.
+  if (holds_alternative<machine::finish_run>(a.body)) wake_waiting_jobs();
 }
 
 void job_service::on_happening(const machine::happening& h) {
@@ -118,9 +120,12 @@ void job_service::on_happening(const machine::happening& h) {
   if (const auto* x = get_if<machine::job_changed>(&h); x != nullptr && x->removed) return calls.on_removed(x->id);
   if (const auto* x = get_if<machine::run_finished>(&h)) {
     calls.on_finished(*x);
-    // Its slot is free for a job that waits.
-    if (k.replica->leading() && is_behind(k.replica->machine(), k.replica->time())) k.leadership.wake_duties();
+    wake_waiting_jobs();
   }
+}
+
+void job_service::wake_waiting_jobs() {
+  if (k.replica->leading() && is_behind(k.replica->machine(), k.replica->time())) k.leadership.wake_duties();
 }
 
 void job_service::enter(work_stage stage) {
@@ -128,11 +133,10 @@ void job_service::enter(work_stage stage) {
   if (stage == activating) calls.open();
   if (stage == draining || stage == passive || stage == stopping) calls.close(refusal_in(stage).message);
   if (stage == interrupted || stage == stopping) calls.ask_to_stop();
-  if (stage == abandoned) calls.abort();
 }
 
 pending_work job_service::pending(work_stage stage) const {
-  return {.running = !(stage == work_stage::abandoned ? calls.has_told_all() : calls.idle()),
+  return {.running = !(stage == work_stage::overdue ? calls.has_told_all() : calls.idle()),
           .bounded = calls.has_bounded_run()};
 }
 

@@ -26,6 +26,8 @@ struct job_service final : service {
   pending_work pending(work_stage) const override;
   void add(const admitted_call&, wire::add_job);
   void list(const admitted_call&, const wire::list_jobs&);
+  /// Lets the leader fill a slot that a run has freed.
+  void wake_waiting_jobs();
 
   kernel& k;
   job_intake intake{k};

@@ -40,7 +40,9 @@ void job_table::recall_work(turn& t, const session_end& end) {
 }
 
 void job_table::on_activity(turn& t, session_epoch epoch, bool takes_work) {
-  if (!takes_work) disown(t, epoch);
+  if (takes_work) return;
+  disown(t, epoch);
+  mark_drained(t, epoch);
 }
 
 void job_table::on_level_raised(turn& t) {
@@ -137,6 +139,7 @@ void add_fields(digest_builder& d, const job_run_record& r) {
   if (r.follows_once) d.add('o');
   if (!r.instance.empty()) d.add(r.instance);
   if (r.cancelled_explicitly) d.add('x');
+  if (r.interrupted_at != wall_time()) d.add(r.interrupted_at, r.removed, r.drained);
 }
 
 void add_fields(digest_builder& d, const job_record& r) {
@@ -144,6 +147,8 @@ void add_fields(digest_builder& d, const job_record& r) {
         r.created, r.running.size(), r.owed.size());
   for (const auto& run : r.running) d.add(run);
   for (const auto& run : r.owed) d.add(run);
+  for (const auto& run : r.abandoned) d.add('a', run);
+  if (r.removed) d.add('r');
   for (const auto& range : r.claimed) d.add('t', range.first, range.last);
   d.add(milliseconds(r.offset), r.rules, r.paused, r.by_hand, r.recorded, r.succeeded, r.outputs_first);
 }

@@ -149,7 +149,12 @@ struct fire_job {
 };
 
 /// What people ask of a job, whatever its schedule says.
-enum class job_order : std::uint8_t { pause, resume, run, cancel };
+enum class job_order : std::uint8_t { pause, resume, run, cancel, abandon };
+
+/// Returns the feature level that an order needs.
+constexpr feature_level level_of(job_order what) {
+  return what == job_order::abandon ? level_with::lingering_runs : level_with::job_orders;
+}
 
 /// From level 2 on. Answer: value = how many runs it concerns, or 1 when pausing or resuming changed something.
 struct order_job {
@@ -157,8 +162,8 @@ struct order_job {
   job_order what{};
   std::vector<fire_job> paused{};     ///< resume records the times that came meanwhile; by machine::prepare
   std::optional<wall_time> before{};  ///< the job's next time then; another one makes them void
-  static constexpr command_traits traits() {
-    return {level_with::job_orders, sender::any_node, effect::changes_data, resubmit::if_asked, own_entry};
+  command_traits traits() const {
+    return {level_of(what), sender::any_node, effect::changes_data, resubmit::if_asked, own_entry};
   }
 };
 
@@ -272,10 +277,17 @@ struct job_run_record {
   bool cancelled_explicitly = false;  ///< From level 7 on, this is set if job_order::cancel has asked it to stop.
   /// From level 10 on, this is set with `follows` if the chain of `after` begins with a one-time job.
   bool follows_once = false;
+  // From level 10 on, these describe an active run.
+  bool removed = false;        ///< Its job was removed, so it belongs to no history and is never repeated.
+  bool drained = false;        ///< Its node or client has begun a drain.
+  wall_time interrupted_at{};  ///< When it was cancelled, or else when it was first removed or drained.
 
   static constexpr std::string_view key_classes = "H";
   bytes storage_key() const { return history_key(job, number); }
 };
+
+/// Returns true if nobody waits for the result of an active run, but only for its handler to return.
+inline bool should_have_returned(const job_run_record& run) { return run.cancelled_explicitly || run.drained; }
 
 /// What a run printed.
 struct job_output_record {
@@ -299,7 +311,10 @@ struct job_record {
   session_epoch owner;
   std::optional<wall_time> next, last;
   std::optional<outcome> last_outcome;
-  std::vector<job_run_record> running;  ///< claimed and not finished
+  std::vector<job_run_record> running;  ///< claimed and not finished, including those of a removed job with this id
+  /// Runs that job_order::abandon has ended, and whose code has not returned. They occupy slots, but block no job.
+  std::vector<job_run_record> abandoned;
+  bool removed = false;  ///< The record only remains for the runs in `running` and `abandoned`.
   /// To begin yet, or again, each as its next attempt. `what` says why: `unavailable` was handed back, or had no node
   /// to run it; `lost` and `failed` are repeated by the configuration; `skipped` waits until no run is under way.
   /// A run without `what` was returned by a runner that had no free slot.
@@ -328,9 +343,6 @@ std::optional<wall_time> last_success(const job_record&);
 /// Returns true if a run is owed because no runner has started it yet.
 inline bool lacks_runner(const job_run_record& owed) { return !owed.what || owed.what == outcome::unavailable; }
 
-/// The message of a run that was aborted after its grace period.
-inline constexpr const char* ignored_stop = "it went on after it was asked to stop";
-
 /// The text of the refusal of a job that would never run.
 inline constexpr const char* time_has_passed =
     "the time of this one-off job is further in the past than its catch_up allows: specify a later time";
@@ -357,7 +369,7 @@ struct run_waits {
   job_run_record run;
 };
 
-/// It is to stop, and its message says why.
+/// It is to stop, and its message says why. It has an outcome if it is abandoned.
 struct run_cancelled {
   job_run_record run;
 };

@@ -100,7 +100,7 @@ void queue_service::enter(work_stage stage) {
 }
 
 pending_work queue_service::pending(work_stage stage) const {
-  return work.pending(stage == work_stage::draining || stage == work_stage::abandoned);
+  return work.pending(stage == work_stage::draining || stage == work_stage::overdue);
 }
 
 void queue_service::announce(const machine::happening& h) {

@@ -11,7 +11,6 @@ import coterie
 from coterie._core.common.shapes import rfc3339
 from coterie._core.services import job_times, local_jobs
 from coterie._core.services.job_codec import schedule_of
-from coterie._core.session.session import Session
 from support import PATIENCE, beside, take
 from waiting import eventually
 
@@ -23,23 +22,11 @@ def test_the_delay_of_a_lock_applies_if_it_outlasts_the_drain(cluster, other, na
     raises(coterie.Busy, other.lock, name, wait=0)
 
 
-def test_a_handler_that_passivates_its_instance_is_not_overdue(cluster, name, monkeypatch):
-    def signed(session, request, *more):
-        if request.route == "session/poll" and session is cluster._inner._client.sessions.latest:
-            reports.append(request.headers["Coterie-Handlers-Stopped"])
-        return sign(session, request, *more)
-
-    reports, sign = [], Session.signed
-    monkeypatch.setattr(Session, "signed", signed)
+def test_a_handler_that_passivates_its_instance_is_not_stopped(cluster, name):
     cluster.queue(name).add("passivate")
-    with cluster.queue(name).work() as worker:
-        with take(worker) as task:
-            cluster.instance.passivate(0)
-            earlier = len(reports)
-            eventually(lambda: len(reports) > earlier + 1)
-            meanwhile = set(reports), task.stop.is_set()
-        assert meanwhile == ({"false"}, False)
-        eventually(lambda: "true" in reports)
+    with cluster.queue(name).work() as worker, take(worker) as task:
+        cluster.instance.passivate(0)
+        assert not task.stop.is_set()
 
 
 def test_an_operator_starts_the_drain_delay_but_a_passive_start_has_none(nodes, other, name):

@@ -415,6 +415,7 @@ public final class Driver {
       case "rebuild" -> ((IndexFeed) target).rebuild();
       case "run_job" -> c.scheduler().runNow(name);
       case "cancel_job" -> c.scheduler().cancelRuns(name);
+      case "abandon_job" -> c.scheduler().abandonRuns(name);
       case "publish" -> c.messaging().publish(name, r.text("message"));
       case "invalidate" -> cache().remove(key);
       case "put_value" -> cache().put(key, r.text("value"));

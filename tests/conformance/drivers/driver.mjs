@@ -402,6 +402,7 @@ const OPERATIONS = {
   })).changed,
   run_job: (c, r) => c.jobs.run(r.name),
   cancel_job: (c, r) => c.jobs.cancel(r.name),
+  abandon_job: (c, r) => c.jobs.cancel(r.name, { abandon: true }),
   history: async (c, r) => (await c.jobs.history(r.name)).flatMap((run) => run.outcome ?? []),
   runner: async (c, r) => keep(r, await c.jobs.runner(
     r.name, handler(r, ({ job, params, fence }) => ({ job, params, fence })), graceOf(c))),

@@ -433,6 +433,7 @@ OPERATIONS = {
                                         on_overlap=r.on_overlap).changed,
     "run_job": lambda c, r: c.jobs.run(r.name),
     "cancel_job": lambda c, r: c.jobs.cancel(r.name),
+    "abandon_job": lambda c, r: c.jobs.cancel(r.name, abandon=True),
     "history": lambda c, r: [run.outcome for run in c.jobs.history(r.name) if run.outcome],
     "job_instance": lambda c, r: c.jobs.get(r.name).instance,
     "run_instances": lambda c, r: [run.instance for run in c.jobs.history(r.name)],

@@ -196,22 +196,3 @@ def aborted_run(node: ScriptedNode) -> None:
     runner.close()
     client.put(key="k", value="")
     equal((node.results()["0.1"], node.seen(CLOSE)), ("done", []))
-
-
-@rule("Overdue work", "Polls report the stop request from the end of the drain until the activation")
-def stop_request(node: ScriptedNode) -> None:
-    def says(poll: Request) -> str:
-        return poll.headers["coterie-handlers-stopped"]
-
-    client = node.connect()
-    worker = client.work(name="q", concurrency=1, ignore_stop=True)
-    node.publish(2, work="a")
-    task = worker.take()
-    began, passivating = time.monotonic(), client.begin("passivate", drain=2)
-    node.wait("PATCH session")
-    node.set_state(10, active=False)
-    assert node.wait(POLL, lambda poll: says(poll) == "true").arrived - began >= 2
-    passivating.take()
-    node.publish(11)
-    node.wait(POLL, lambda poll: poll.json["after"] == 11 and says(poll) == "false")
-    task.finish(outcome="done")

@@ -7,7 +7,7 @@ from waiting import eventually
 from workload import trigger_job
 
 
-@scenario("Instances", "Passivation aborts a run that ignores it, and leaves an entry with its handler")
+@scenario("Instances", "Passivation returns, and leaves a run and an entry with handlers that ignore it")
 def stuck_handlers(bed: Testbed) -> None:
     stuck, other, name = bed.connect(), bed.connect("b"), "overdue"
     runner, worker = stuck.runner(name=name, ignore_stop=True), stuck.work(name=name, concurrency=1, ignore_stop=True)
@@ -16,12 +16,11 @@ def stuck_handlers(bed: Testbed) -> None:
     run, task = runner.take(), worker.take()
     next_runner, next_worker = other.runner(name=name), other.work(name=name, concurrency=1)
     stuck.passivate(drain=0)
-    eventually(lambda: other.history(name=name), equals(["aborted"]))
     other.run_job(name=name)
-    next_runner.take().finish(outcome="done")
     for late in (run, task):
         late.finish(outcome="done")
-    eventually(lambda: (other.history(name=name), other.entries(name=name)), equals((["success", "aborted"], [])))
+    eventually(lambda: (other.history(name=name), other.entries(name=name)), equals((["skipped", "success"], [])))
+    assert next_runner.events.empty()
     assert next_worker.events.empty()
 
 
@@ -46,47 +45,34 @@ def refused_locks(bed: Testbed) -> None:
     eventually(lambda: [other.history(name=job) for job in (name, once)], equals([["success", "lost"], ["failed"]]))
 
 
-@scenario("Jobs", "A run that ignores its cancellation is aborted, except with cancel_running or rerun_if_lost")
+@scenario("Jobs", "A run that ignores its cancellation blocks its job until it is abandoned")
 def ignored_cancellation(bed: Testbed) -> None:
-    client = bed.connect()
-    jobs = {"ignoring.replaced": {"at_most_once": True, "on_overlap": "cancel_running"}, "ignoring.repeatable": {"on_overlap": "queue_one"},
-            "ignoring.plain": {"at_most_once": True}}
-    replaced, repeatable, plain = jobs
-    runners, hung = {}, {}
-    for name, options in jobs.items():
-        runners[name] = bed.connect().runner(name=name, concurrency=2, ignore_stop=True)
-        trigger_job(client, name, name, **options)
-        hung[name] = runners[name].take()
-    client.cancel_job(name=repeatable)
-    for name in (replaced, repeatable):
-        client.run_job(name=name)
-        hung[name].await_stop()
+    client, name = bed.connect(), "ignoring"
+    runner = bed.connect().runner(name=name, concurrency=2, ignore_stop=True)
+    trigger_job(client, name, name, at_most_once=True)
+    hung = runner.take()
+    client.cancel_job(name=name)
+    hung.await_stop()
+    client.run_job(name=name)
+    equal(client.history(name=name), ["skipped"])
 
-    # This run is asked to stop last, so its abort proves that the grace period of the others has passed too.
-    client.cancel_job(name=plain)
-    eventually(lambda: client.history(name=plain), equals(["aborted"]))
-    client.run_job(name=plain)
-    runners[plain].take().finish(outcome="done")
-    hung[plain].finish(outcome="done")
-    runners[plain].close()
-    equal(client.history(name=plain), ["success", "aborted"])
-
-    for name in (replaced, repeatable):
-        equal((name, client.history(name=name), runners[name].events.empty()), (name, [], True))
-        hung[name].finish(outcome="done")
-        runners[name].take().finish(outcome="done")
-        eventually(lambda: client.history(name=name), equals(["success", "success"]))
+    client.abandon_job(name=name)
+    client.run_job(name=name)
+    runner.take().finish(outcome="done")
+    hung.finish(outcome="done")
+    runner.close()
+    equal(client.history(name=name), ["success", "skipped", "aborted"])
 
 
-@scenario("Jobs", "An aborted run keeps its slot, so the next run waits for that slot or goes to another instance")
+@scenario("Jobs", "An abandoned run keeps its slot, so the next run waits for that slot or goes to another instance")
 def occupied_slot(bed: Testbed) -> None:
     name = "occupied"
     stuck, other = bed.connect(job_concurrency=1), bed.connect("b")
     runner = stuck.runner(name=name, ignore_stop=True)
     trigger_job(other, name, name, at_most_once=True)
     hung = runner.take()
-    other.cancel_job(name=name)
-    eventually(lambda: other.history(name=name), equals(["aborted"]))
+    other.abandon_job(name=name)
+    hung.await_stop()
     other.run_job(name=name)
     next_runner = other.runner(name=name)
     next_runner.take().finish(outcome="done")

@@ -82,7 +82,7 @@ TEST_CASE("a node that becomes active again is given runs within a second") {
   CHECK(w.run_until([&] { return !w.runs(runner).empty(); }, 1s));
 }
 
-TEST_CASE("runs have their drain, are asked to stop then, and count as aborted when they go on") {
+TEST_CASE("runs have their drain, are asked to stop then, and stay active if they continue") {
   world w(1);
   const auto runner = w.runner();
   w.schedule("j", 1h);
@@ -109,12 +109,8 @@ TEST_CASE("runs have their drain, are asked to stop then, and count as aborted w
   }
   SECTION("it goes on") {
     REQUIRE(w.done(end));
-    const auto told = expect<wire::run_list>(w.ask(0, wire::job_history{"soon", 1})).runs.front().run;
-    CHECK(told.what == machine::outcome::aborted);
-    REQUIRE(told.started);
-    CHECK(*told.started < w.now().wall - 2s);
-    CHECK_THAT(told.message, ContainsSubstring("went on"));
-    CHECK(refusal(w.finish(run)) == errc::lock_lost);
+    CHECK(!expect<wire::run_list>(w.ask(0, wire::job_history{"soon", 1})).runs.front().run.what);
+    CHECK(is<wire::done>(w.finish(run)));
   }
   CHECK(w.phase(0) == passive);
 }

@@ -1,7 +1,8 @@
 // The work of inactive client sessions whose handlers ignore the stop request, and an instance's last known state.
-#include "services/clients/client_drains.hpp"
+#include <algorithm>
+#include <optional>
+
 #include "catch.hpp"
-#include "kernel/drain.hpp"
 #include "services/queues/queues.hpp"
 #include "unit/engine/client_session.hpp"
 #include "unit/engine/job_world.hpp"
@@ -11,7 +12,7 @@ using namespace coterie::test;
 
 namespace {
 
-constexpr duration grace = engine::run_grace, long_drain = 70s;
+constexpr duration long_drain = 70s;
 
 /// A client that polls one node, and never reports the outcome of its deliveries.
 struct stuck_client : client_session {
@@ -42,60 +43,49 @@ struct stuck_client : client_session {
   std::optional<duration> poll_until(duration limit, Condition holds) {
     for (const auto begin = w.now().steady; w.now().steady < begin + limit;) {
       w.ask(node, own(wire::client_renew{}));
-      const auto response = w.ask(node, own(wire::client_poll{state.index, state.deliveries, 1s, 0, has_stopped}));
+      const auto response = w.ask(node, own(wire::client_poll{state.index, state.deliveries, 1s}));
       if (!is<wire::client_state>(response)) continue;  // The cluster is electing a leader.
       state = expect<wire::client_state>(response);
       if (holds()) return w.now().steady - begin;
     }
     return std::nullopt;
   }
-  std::optional<duration> await_notice(duration limit) {
-    return poll_until(limit, [&] { return !state.overdue.empty(); });
+  void keep_polling(duration time) {
+    poll_until(time, [] { return false; });
   }
-  wire::response reply() { return write(w, node, wire::write_for(state.overdue.at(0))); }
+  wire::response finish(std::uint64_t fence, machine::outcome what = machine::outcome::success) {
+    return write(w, node, wire::client_finish{{"j", fence, what, "", w.now().wall}});
+  }
   machine::job_run_record first_run() {
     return expect<wire::run_list>(w.ask(node, wire::job_history{"j", 1'000})).runs.back().run;
   }
 
   job_world& w;
   std::size_t node = 0;
-  std::optional<bool> has_stopped = false;
   wire::client_state state{};
 };
 
 }  // namespace
 
-TEST_CASE("client drains: a run is aborted two seconds after the client's stop request, and not during its drain") {
+TEST_CASE("client drains: a run blocks its job until it returns") {
   job_world w(3);
   stuck_client c(w);
-  c.node = *w.leader();
   c.start_run();
   const auto fence = c.state.deliveries.at(0).fence;
-  const auto survivor = (c.node + 1) % 3;
-  const auto other_runner = w.runner(survivor);
-  SECTION("an operator passivates it") { c.set_passive(true); }
-  SECTION("it passivates itself") { expect<wire::done>(c.write(w, c.node, wire::client_update{{.passive = true}})); }
-  CHECK(!c.poll_until(long_drain, [&] { return !c.state.overdue.empty() || !c.state.stop.empty(); }));
-
-  c.has_stopped = true;
-  if (GENERATE(false, true)) {
-    CHECK(!c.await_notice(1s));
-    w.kill(std::exchange(c.node, survivor));
+  const auto other_runner = w.runner(1);
+  SECTION("an operator passivates its client") { c.set_passive(true); }
+  SECTION("it is cancelled") { expect<wire::job_ordered>(w.ask(1, wire::order_job{"j", machine::job_order::cancel})); }
+  SECTION("its job is removed and added again") {
+    expect<wire::done>(w.ask(1, wire::remove_job{"j"}));
+    w.schedule();
   }
-  const auto waited = c.await_notice(10s);
-  REQUIRE(waited);
-  CHECK(*waited >= grace);
-  CHECK(c.await_notice(2 * grace));  // The first notice was lost.
+  CHECK(!c.poll_until(15s, [&] { return !c.state.runs.empty(); }));
   CHECK(w.runs(other_runner).empty());
-  expect<wire::done>(c.reply());
+  CHECK_THAT(w.hung_handlers(), Catch::Matchers::ContainsSubstring("j (on shop/web"));
+  c.set_passive(true);
+  expect<wire::done>(c.finish(fence));
   w.first_run(other_runner);
-
-  CHECK(refusal(c.write(w, c.node, wire::client_finish{{"j", fence, machine::outcome::success, "", w.now().wall}})) ==
-        errc::not_found);
-  const auto recorded = c.first_run();
-  CHECK(recorded.fence == fence);
-  CHECK(recorded.what == machine::outcome::aborted);
-  CHECK(recorded.took >= long_drain);
+  CHECK(w.hung_handlers().empty());
 }
 
 TEST_CASE("client drains: a run with rerun_if_lost that fails during the drain is lost") {
@@ -112,41 +102,32 @@ TEST_CASE("client drains: a run with rerun_if_lost that fails during the drain i
   CHECK(c.first_run().what == (rerun_if_lost && drain != "none" ? machine::outcome::lost : machine::outcome::failed));
 }
 
-TEST_CASE("client drains: a run is left alone if its client does not report the end of its drain") {
+TEST_CASE("client drains: an abandoned run is asked to stop, and stays a delivery until it returns") {
   job_world w(3);
   stuck_client c(w);
-  c.has_stopped.reset();
   c.start_run();
-  c.set_passive(true);
-  CHECK(!c.poll_until(long_drain, [&] { return !c.state.overdue.empty() || !c.state.stop.empty(); }));
-}
-
-TEST_CASE("client drains: a run stays active if its session is active, or if it would be rerun") {
-  job_world w(3);
-  stuck_client c(w);
-  const bool rerun_if_lost = GENERATE(false, true);
-  c.has_stopped = GENERATE(std::optional<bool>(), std::optional(true));
-  c.start_run(rerun_if_lost);
-  if (rerun_if_lost) c.set_passive(true);
-  CHECK(!c.poll_until(long_drain, [&] { return !c.state.overdue.empty() || !c.state.stop.empty(); }));
-}
-
-TEST_CASE("client drains: only an explicit cancellation aborts a run, unless it would be rerun") {
-  job_world w(3);
-  stuck_client c(w);
-  const bool rerun_if_lost = GENERATE(false, true);
-  c.has_stopped.reset();
-  c.start_run(rerun_if_lost, machine::overlap_policy::cancel_running);
-  CHECK(!c.await_notice(20s));
-  CHECK(c.state.stop.size() == 1);
-  expect<wire::job_ordered>(w.ask(1, wire::order_job{"j", machine::job_order::cancel}));
-  const auto waited = c.await_notice(20s);
-  REQUIRE(waited.has_value() != rerun_if_lost);
-  if (!waited) return;
-  CHECK(*waited >= grace);
-  expect<wire::done>(c.reply());
+  const auto hung = c.state.deliveries.at(0);
+  expect<wire::job_ordered>(w.ask(1, wire::order_job{"j", machine::job_order::abandon}));
   CHECK(c.poll_until(10s, [&] { return !c.state.runs.empty(); }));
+  CHECK(c.state.stop == std::vector{hung});
+  CHECK(c.state.deliveries.size() == 2);
+  expect<wire::done>(c.finish(hung.fence));
+  CHECK(c.poll_until(10s, [&] { return c.state.stop.empty(); }));
   CHECK(c.first_run().what == machine::outcome::aborted);
+}
+
+TEST_CASE("client drains: a removed job's run that has not reached its client never starts") {
+  job_world w;
+  stuck_client c(w);
+  c.start_run();
+  c.state.deliveries.clear();  // The response was lost.
+  expect<wire::done>(w.ask(0, wire::remove_job{"j"}));
+  w.schedule("j", 1h);
+  REQUIRE(c.poll_until(10s, [&] { return !c.state.runs.empty(); }));
+  CHECK(c.state.runs[0].runner.empty());
+  expect<wire::done>(c.finish(c.state.runs[0].run.fence, machine::outcome::unavailable));
+  CHECK(w.job().running.empty());
+  CHECK(w.job().owed.empty());
 }
 
 TEST_CASE("client drains: a queue entry stays with its handler until the session is revoked") {
@@ -154,8 +135,7 @@ TEST_CASE("client drains: a queue entry stays with its handler until the session
   stuck_client c(w);
   c.start_entry({"t", "m"});
   c.set_passive(true);
-  c.has_stopped = true;
-  CHECK(!c.await_notice(long_drain));
+  c.keep_polling(long_drain);
   CHECK(c.queue().taken == 1);
   const auto waiting = expect<wire::status_info>(w.ask(1, wire::get_status{})).conditions.back();
   CHECK(waiting.summary == fmt::format("the queue q has the entry 1 at the passive instance shop/web (session {})",
@@ -194,7 +174,7 @@ TEST_CASE("a handler timeout counts only if the client polls after it") {
   if (is_alive) {
     REQUIRE(c.poll_until(10s, [&] { return !c.state.stop.empty(); }));
     CHECK(c.state.timed_out == c.state.deliveries);
-    c.await_notice(1s);
+    c.keep_polling(1s);
   }
   w.run(2 * client_session::ttl);
   CHECK(c.queue().aside == (is_alive ? 1 : 0));

@@ -1,7 +1,6 @@
 // Runners as the processes of one node see them: what they are given to run, when they have to stop, and what becomes
 // of runs that nobody ends.
 #include "catch.hpp"
-#include "kernel/drain.hpp"
 #include "services/journals/protocol.hpp"
 #include "services/locks/protocol.hpp"
 #include "unit/engine/job_world.hpp"
@@ -271,53 +270,6 @@ TEST_CASE("a node that learns of its session from a received state offers its ru
     return s != nullptr && s->runners == std::vector<std::string>{"backup"};
   };
   REQUIRE(w.run_until(offered, 5s));
-}
-
-TEST_CASE("a run on a node that ignores an explicit cancellation is aborted, unless it would be rerun") {
-  job_world w;
-  const auto runner = w.runner();
-  wire::add_job add;
-  add.local = GENERATE(false, true);
-  add.job.id = "j";
-  add.job.config.runner = "backup";
-  add.job.config.when = calendar::interval_schedule{1s, {}};
-  add.job.config.on_overlap = machine::overlap_policy::cancel_running;
-  const bool rerun_if_lost = add.job.config.rerun_if_lost = GENERATE(false, true);
-  expect<wire::job_added>(w.ask(0, add));
-  const auto hung = w.first_run(runner);
-  w.run(20s);
-  expect<wire::job_ordered>(w.ask(0, wire::order_job{"j", machine::job_order::cancel}));
-  w.run(engine::run_grace - 500ms);
-  CHECK(w.runs(runner).size() == 1);
-  w.run(10s);
-  CHECK(w.runs(runner).size() == (rerun_if_lost ? 1 : 2));
-  CHECK(is<wire::done>(w.finish(hung)) == rerun_if_lost);
-  CHECK(expect<wire::run_list>(w.ask(0, wire::job_history{"j", 1'000})).runs.back().run.what ==
-        (rerun_if_lost ? machine::outcome::success : machine::outcome::aborted));
-}
-
-TEST_CASE("a cancelled run of a bounded runner stays active until it ends, or until its node becomes passive") {
-  job_world w;
-  const auto runner = w.call(0, wire::add_runner{.runner = "backup", .bounded = true});
-  wire::add_job add;
-  add.local = GENERATE(false, true);
-  add.job.id = "j";
-  add.job.config.runner = "backup";
-  add.job.config.when = calendar::interval_schedule{1s, {}};
-  expect<wire::job_added>(w.ask(0, add));
-  const auto cancelled = w.first_run(runner);
-  expect<wire::job_ordered>(w.ask(0, wire::order_job{"j", machine::job_order::cancel}));
-  w.run(30s);
-  CHECK(w.stops(runner) == 1);
-  CHECK(w.runs(runner).size() == 1);
-  if (GENERATE(false, true)) {
-    REQUIRE(is<wire::done>(w.ask(0, wire::passivate_node{}, 2min)));
-  } else {
-    CHECK(is<wire::done>(w.finish(cancelled, machine::outcome::aborted)));
-    CHECK(w.run_until([&] { return w.runs(runner).size() == 2; }));
-  }
-  CHECK(expect<wire::run_list>(w.ask(0, wire::job_history{"j", 100})).runs.back().run.what ==
-        machine::outcome::aborted);
 }
 
 TEST_CASE("replacing a job keeps its next time unless its schedule changes") {

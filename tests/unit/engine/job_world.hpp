@@ -47,6 +47,12 @@ struct job_world : active_nodes {
   machine::job_run_record recorded() {
     return expect<wire::run_list>(ask(0, wire::job_history{"j", 1})).runs.front().run;
   }
+  /// Returns the summary of the warning about handlers that block their jobs, or an empty string.
+  std::string hung_handlers() {
+    for (const auto& c : expect<wire::status_info>(ask(0, wire::get_status{})).conditions)
+      if (c.is("job_handler_hung")) return c.summary;
+    return {};
+  }
   /// Somebody would run it now.
   bool is_offered() {
     const auto& m = *(*this)[0].look().machine;

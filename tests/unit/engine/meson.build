@@ -29,6 +29,7 @@ sources = files(
   'job_outage_test.cpp',
   'job_restore_test.cpp',
   'job_update_test.cpp',
+  'job_overlap_test.cpp',
   'journal_calls_test.cpp',
   'journal_memory_test.cpp',
   'key_changes_test.cpp',

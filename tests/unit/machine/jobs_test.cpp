@@ -118,8 +118,9 @@ TEST_CASE("unschedule removes the job and its history everywhere") {
   CHECK(w.duty(unschedule_job{"j"}).code == errc::not_found);
   CHECK(w.history().size() == 1);
   CHECK(w.history()[0].job == "k");
+  CHECK(w.expire(c).ok());  // This ends the removed job's run.
+  CHECK(w.history().size() == 1);
   CHECK(w.disk.all<job_record>().size() == 1);
-  CHECK(w.expire(c).ok());
 }
 
 TEST_CASE("claim: each tuple is claimed at most once, whatever is proposed twice") {

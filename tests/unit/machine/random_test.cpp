@@ -159,7 +159,7 @@ class story {
       case 10:
         return schedule_job{name("j"), config(), random_.chance(0.6), {}, {}};
       case 11:
-        if (second() && random_.chance(0.8)) return order_job{name("j"), static_cast<job_order>(below(4))};
+        if (second() && random_.chance(0.8)) return order_job{name("j"), static_cast<job_order>(below(5))};
         return random_.chance(0.2) ? command_body(unschedule_job{name("j")}) : command_body(finish(c));
       case 12:
         return finish(c);
@@ -429,7 +429,12 @@ class story {
         REQUIRE((s->active && !s->stopping));
         REQUIRE(std::count(s->runners.begin(), s->runners.end(), job.config.runner) == 1);
       }
+    }
+    for (const auto id : jobs_in(a_).ids_with_runs()) {
+      const auto& job = *jobs_in(a_).find_with_runs(id);
+      REQUIRE(job.abandoned.size() <= l.running_per_job);
       for (const auto& run : job.running) REQUIRE(a_.session(run.session) != nullptr);
+      for (const auto& run : job.abandoned) REQUIRE(a_.session(run.session) != nullptr);
     }
   }
 

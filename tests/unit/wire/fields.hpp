@@ -126,7 +126,7 @@ constexpr E last_of() {
   if constexpr (std::is_same_v<E, machine::misfire_policy>) return E::fire_all;
   if constexpr (std::is_same_v<E, machine::overlap_policy>) return E::cancel_running;
   if constexpr (std::is_same_v<E, machine::role>) return E::operate;
-  if constexpr (std::is_same_v<E, machine::job_order>) return E::cancel;
+  if constexpr (std::is_same_v<E, machine::job_order>) return E::abandon;
   if constexpr (std::is_same_v<E, machine::entry_place>) return E::scheduled;
   if constexpr (std::is_same_v<E, machine::entry_fate>) return E::expired;
   if constexpr (std::is_same_v<E, machine::entry_state>) return E::expired;

@@ -311,7 +311,7 @@ int job_list(const common& c, const std::string& id, const stale_options& o) {
 
 int job_remove(const common& c, const std::string& id) {
   auto node = c.connect();
-  // The cluster forgets the active runs with their job, so they must be read first.
+  // A removed job cannot be listed, so its active runs must be read first.
   const auto jobs = node.ask(wire::list_jobs{id, ""}, c.patience()).jobs;
   const auto running = jobs.empty() ? 0 : jobs.front().job.running.size();
   node.ask(wire::remove_job{id}, c.patience());
@@ -320,8 +320,8 @@ int job_remove(const common& c, const std::string& id) {
   else if (running == 0)
     print_text(fmt::format("{} is removed\n", id));
   else
-    print_text(fmt::format("{} is removed, but {} still executing, and can overlap with a new job that has this id\n",
-                           id, running == 1 ? std::string("its run is") : fmt::format("{} of its runs are", running)));
+    print_text(fmt::format("{} is removed, but {} still executing, and a new job with this id waits for that\n", id,
+                           running == 1 ? std::string("its run is") : fmt::format("{} of its runs are", running)));
   return ok;
 }
 

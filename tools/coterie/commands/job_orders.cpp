@@ -24,6 +24,19 @@ int say(const common& c, const std::string& id, const char* key, const json& val
   return ok;
 }
 
+int abandon(const common& c, const std::string& id) {
+  auto node = c.connect();
+  // An older node would close the connection.
+  if (const auto s = node.ask(wire::get_status{}, c.patience()); s.level.supported < level_with::lingering_runs)
+    throw command_error(failed,
+                        fmt::format("{} runs version {}, which has no --abandon: upgrade it", s.node, s.version),
+                        errc::unavailable);
+  const auto n = node.ask(wire::order_job{id, machine::job_order::abandon}, c.patience()).count;
+  return say(c, id, "cancelled", n,
+             n == 0 ? "has no run to cancel"
+                    : fmt::format("has abandoned its {}", n == 1 ? "run" : fmt::format("{} runs", n)));
+}
+
 const char* why_no_output(const wire::run_out& r) {
   if (r.run.output > 0) return "the output of that run is no longer retained";
   if (!r.run.what) return "that run is still in progress, and its output is recorded when it finishes";
@@ -47,7 +60,8 @@ int job_run_now(const common& c, const std::string& id) {
                   : "is skipped, because its previous run has not finished");
 }
 
-int job_cancel(const common& c, const std::string& id) {
+int job_cancel(const common& c, const std::string& id, bool abandons) {
+  if (abandons) return abandon(c, id);
   const auto n = ask(c, id, machine::job_order::cancel);
   return say(c, id, "cancelled", n,
              n == 0   ? "has no run to cancel"

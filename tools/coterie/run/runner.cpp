@@ -50,8 +50,8 @@ std::string end_of(std::string output) {
 /// One run of a command, on the thread that the run has.
 class command_run {
  public:
-  command_run(const runner_options& o, const job_run& r, const std::stop_token& cancelled, command_output& out)
-      : opt_(o), run_(r), cancelled_(cancelled), output_(out) {}
+  command_run(const runner_options& o, const job_run& r, const std::stop_token& abandoned, command_output& out)
+      : opt_(o), run_(r), abandoned_(abandoned), output_(out) {}
 
   job_result go() {
     std::array<int, 2> out{};
@@ -116,7 +116,7 @@ class command_run {
   job_result follow(child_process& process, int out) {
     const auto began = std::chrono::steady_clock::now();
     std::optional<std::chrono::steady_clock::time_point> kill_at;
-    bool late = false, was_cancelled = false;
+    bool late = false, was_abandoned = false;
     for (;;) {
       pollfd p{out, POLLIN, 0};
       if (::poll(&p, 1, 50) > 0 && !read_from(out)) std::this_thread::sleep_for(10ms);
@@ -132,7 +132,7 @@ class command_run {
         process.signal(SIGTERM);
         kill_at = now + saturated(opt_.grace);
       }
-      if (kill_at && cancelled_.stop_requested() && !std::exchange(was_cancelled, true)) process.abandon_other_users();
+      if (kill_at && abandoned_.stop_requested() && !std::exchange(was_abandoned, true)) process.abandon_other_users();
       if (kill_at && now >= *kill_at) process.signal(SIGKILL);
     }
   }
@@ -179,7 +179,7 @@ class command_run {
 
   const runner_options& opt_;
   const job_run& run_;
-  const std::stop_token& cancelled_;
+  const std::stop_token& abandoned_;
   command_output& output_;
   std::string last_, rest_;
   std::string kept_;  // for `job log`
@@ -187,9 +187,9 @@ class command_run {
 
 }  // namespace
 
-job_result run_command(const runner_options& o, const job_run& r, const std::stop_token& cancelled,
+job_result run_command(const runner_options& o, const job_run& r, const std::stop_token& abandoned,
                        command_output& out) {
-  return command_run(o, r, cancelled, out).go();
+  return command_run(o, r, abandoned, out).go();
 }
 
 }  // namespace coterie::command

@@ -166,7 +166,9 @@ class job_words : word_group {
     order("resume", "Resume a paused job", [this] { return job_pause(c, name_, false); });
     order("run", "Run a job now, in addition to its schedule", [this] { return job_run_now(c, name_); });
     order("cancel", "Cancel a job's runs: ask those in progress to stop, and drop those waiting to start",
-          [this] { return job_cancel(c, name_); });
+          [this] { return job_cancel(c, name_, abandons_); })
+        ->add_flag("--abandon", abandons_,
+                   "Record the active runs as aborted immediately, so that later runs can overlap with a hung handler");
     order("log", "Print the output of a job's run", [this] { return job_log(c, name_, text_); })
         ->add_option("--run", text_, "Select the run that was scheduled for this time [default: the last finished run]")
         ->type_name("TIME");
@@ -177,6 +179,7 @@ class job_words : word_group {
   std::string name_, text_;
   std::uint32_t max_ = 10;
   unsigned count_ = 5;
+  bool abandons_ = false;
 };
 
 }  // namespace
@@ -186,8 +189,8 @@ void add_job_words(grammar& g) {
   g.add_example("job add", "coterie job add backup --cron '0 30 2 * * ?' --runner backup --param target=/srv");
   g.add_example("job add", "coterie job add sync --every 10m --runner sync --retries 3 --retry-backoff 10s");
   g.add_note("job remove",
-             "An active run continues, can no longer be cancelled, and can overlap with a new job that has the same "
-             "ID. To update a job, add it again with --replace instead.");
+             "An active run continues, and counts as the previous run of a new job that has the same ID. 'job cancel' "
+             "still reaches it. To update a job, add it again with --replace instead.");
   g.add_example("job history", "coterie job history backup");
   g.add_example("job next", "coterie job next '0 30 2 * * ?' --zone Europe/Berlin");
   g.add_note("job import",

@@ -141,14 +141,19 @@ class Jobs(Service):
         """
         await self._order(Request("POST", "runs", id))
 
-    async def cancel(self, id: str) -> int:
-        """Asks the job's current runs to stop, and returns how many runs were affected."""
-        return int((await self._order(Request("DELETE", "runs", id)))["count"])
+    async def cancel(self, id: str, *, abandon: bool = False) -> int:
+        """Asks the job's current runs to stop, and returns how many runs were affected.
+
+        A run stays active until its handler returns, even if its job was removed. With `abandon`,
+        it is recorded as aborted immediately, and later runs can overlap with its handler.
+        """
+        request = Request("DELETE", "runs", id, {"abandon": abandon or None})
+        return int((await self._order(request))["count"])
 
     async def remove(self, id: str) -> None:
         """Removes the job and its run history. Raises NotFound for an unknown job.
 
-        A run in progress continues, and can overlap with a new job that has this id.
+        A run in progress continues, and counts as the previous run of a new job with this id.
         """
         await self._order(Request("DELETE", "jobs", id))
 

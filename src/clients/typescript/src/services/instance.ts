@@ -180,7 +180,7 @@ export class Instance {
    * Passivates all clients with this instance name, and resolves when this client has drained its
    * queue and job handlers and given up its locks. `timeoutMs` limits neither the drain delay nor
    * the drain. The call waits only two seconds for a handler that ignores its signal. That handler
-   * keeps its queue entry until it returns, and a process warning names it.
+   * keeps its queue entry or job run until it returns, and a process warning names it.
    */
   async passivate(options: PassivateOptions = {}): Promise<void> {
     rejectUnknown("instance.passivate", options, [...CALL, "drainMs"]);

@@ -145,18 +145,20 @@ export class Jobs {
   }
 
   /**
-   * Asks the job's current runs to stop. Unless the job has `rerunIfLost`, a run that continues for
-   * two seconds is recorded as aborted, and later runs can then overlap with its handler. Throws a
-   * `CoterieError` with the code `not_found` for an unknown job.
+   * Asks the job's current runs to stop. A run stays active until its handler returns, even if its
+   * job was removed. With `abandon`, it is recorded as aborted immediately, and later runs can
+   * overlap with its handler. Throws a `CoterieError` with the code `not_found` for an unknown job.
    */
-  async cancel(id: string, options: CallOptions = {}): Promise<void> {
-    rejectUnknown("jobs.cancel", options, CALL);
-    return this.#order({ method: "DELETE", path: "runs", name: id }, options);
+  async cancel(id: string, options: CallOptions & { abandon?: boolean } = {}): Promise<void> {
+    rejectUnknown("jobs.cancel", options, [...CALL, "abandon"]);
+    const query = { abandon: options.abandon ? true : undefined };
+    return this.#order({ method: "DELETE", path: "runs", name: id, query }, options);
   }
 
   /**
    * Removes the job and its run history. Throws a `CoterieError` with the code `not_found` for an
-   * unknown job. A run in progress continues, and can overlap with a new job that has this id.
+   * unknown job. A run in progress continues, and counts as the previous run of a new job with
+   * this id.
    */
   async remove(id: string, options: CallOptions = {}): Promise<void> {
     rejectUnknown("jobs.remove", options, CALL);

@@ -133,7 +133,6 @@ export class Lifecycle {
       if (!this.isChanging && !this.#isSettled()) void this.#transition();
     };
     this.#session = session;
-    session.hasStoppedHandlers = () => this.#hasStoppedHandlers;
     session.changed.subscribe(update);
     update();
     this.markKnown();

@@ -86,8 +86,6 @@ export class Session {
   /** Resolves when the client has closed the session, or has given up on that. */
   readonly closed: Promise<void>;
   onDelivery: (delivery: Delivery) => void = ignore;
-  /** Returns whether a passivation has ended its drain, and asked all handlers to stop. */
-  hasStoppedHandlers = (): boolean => false;
 
   /** The newest state. `locks` maps each lock request to its fencing token. */
   state: {
@@ -431,10 +429,8 @@ export class Session {
     this.#longPoll = isDraining ? undefined : new Scope();
     const waitMs = isDraining ? DRAIN_WAIT_MS : Math.min(Math.floor(this.#grant.ttlMs / 8), 1_000);
     const body = toJson({ after: this.state.index, known: this.#known, waitMs });
-    const headers = { "Coterie-Handlers-Stopped": String(this.hasStoppedHandlers()) };
     const response = await this.call<Polled>(
-      requiringQuorum(
-        { method: "POST", path: "session/poll", headers, body, waitMs, returns: ["work"] }),
+      requiringQuorum({ method: "POST", path: "session/poll", body, waitMs, returns: ["work"] }),
       { signal: this.#longPoll, streak, ...HEARTBEAT },
     );
     this.#accept(response);

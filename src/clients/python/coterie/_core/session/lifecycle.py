@@ -167,7 +167,6 @@ class Lifecycle:
                 await self._become_passive()
             while self.is_active != (self._state == "active"):
                 if self.is_active:
-                    self.sessions.has_stopped_handlers = False
                     await self._enter("activating")
                     await self._enter("active")
                 elif not await self.bell.until(lambda: self.is_active,
@@ -206,7 +205,6 @@ class Lifecycle:
         drain = Drain(self.bell, running, holds, lambda: self.is_active)
         await drain.run(self._drain_time)
         if not self.is_active:
-            self.sessions.has_stopped_handlers = True
             await gather(held.revoke() for held in holds())
             await drain.await_stop("the drain of the passive instance", session)
 

@@ -34,8 +34,7 @@ class Session:
     """A session is never resumed after it has ended. `bell` rings when its state changes."""
 
     def __init__(self, transport: Transport, opened: Json, sent: float, *, is_paused: bool,
-                 process: str | None, on_change: Callable[[Session], None],
-                 has_stopped_handlers: Callable[[], bool]) -> None:
+                 process: str | None, on_change: Callable[[Session], None]) -> None:
         self.transport = transport
         self.runtime = transport.runtime
         self.bell = Bell()
@@ -69,7 +68,6 @@ class Session:
         self._renewal_bell = Bell()
         self._process = process
         self._on_change = on_change
-        self._has_stopped_handlers = has_stopped_handlers
         self.window = Window(transport, opened["window"])
         self.is_close_confirmed = False
         self._has_ended = False
@@ -285,12 +283,8 @@ class Session:
         async def poll_at(node: Node) -> None:
             # The instance is not ready until a poll has succeeded, so that poll must not wait.
             body["wait_ms"] = 0 if self.is_watched and not self.has_quorum else ms(self.poll_time)
-            # A drain does not stop the handler that has called `passivate`.
-            is_stopped = self._has_stopped_handlers() and all(
-                piece.is_settled or piece.stop.is_set() for piece in self.pieces.values())
-            headers = {"Coterie-Handlers-Stopped": str(is_stopped).lower()}
             request = Request("POST", "session/poll", body=encoded({**body, "after": self.index}),
-                              headers=headers, needs_quorum=True, path=Path.ALONE)
+                              needs_quorum=True, path=Path.ALONE)
             try:
                 reply = await self._attempt(node, request, self.transport.attempt_time,
                                             self.poll_time)

@@ -53,7 +53,6 @@ class Sessions:
         self.process: str | None = process.identity()
         self.observers: list[Callable[[Session], None]] = []  # They receive each new state.
         self.was_passivated = False  # This client made the instance passive.
-        self.has_stopped_handlers = False  # A passivation has ended its drain.
         self.on_registered: Callable[[], None] = lambda: None
         self.latest: Session | None = None
         self.is_registered: bool = False
@@ -171,8 +170,7 @@ class Sessions:
         self._lapsed = deque((one for one in (*self._lapsed, self.latest)
                               if one and not one.is_close_confirmed), MAX_LAPSED)
         session = self.latest = Session(transport, opened, sent, is_paused=is_paused,
-                                        process=self.process, on_change=self._notify,
-                                        has_stopped_handlers=lambda: self.has_stopped_handlers)
+                                        process=self.process, on_change=self._notify)
         self._unclosed.add(session.closed)
         session.closed.add_done_callback(self._unclosed.discard)
         session.is_restoring, session.is_watched = restores_passive, self.is_registered

@@ -126,12 +126,6 @@ final class Lifecycle implements Sessions.Observer {
     wakeWaiters();
   }
 
-  @Override
-  public boolean hasStoppedHandlers() {
-    var state = client.state();
-    return revoked && (state == Instance.State.PASSIVATING || state == Instance.State.PASSIVE);
-  }
-
   private void await(Promise<Void> future, BooleanSupplier condition) {
     waiters.put(future, condition);
     wakeWaiters();

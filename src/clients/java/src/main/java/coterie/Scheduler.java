@@ -197,7 +197,7 @@ public final class Scheduler {
 
   /**
    * Removes the job and its run history. Does nothing if the job does not exist. A run in progress
-   * continues, and can overlap with a new job that has this id.
+   * continues, and counts as the previous run of a new job that has this id.
    */
   public void unscheduleJob(String id) {
     client.startup().awaitDeferred();
@@ -254,13 +254,22 @@ public final class Scheduler {
   }
 
   /**
-   * Asks the job's current runs to stop, and returns how many runs were affected. Unless the job
-   * has {@link JobConfig#rerunIfLost}, a run that has not returned after two seconds is recorded as
-   * {@code aborted}, and later runs can overlap with its handler.
+   * Asks the job's current runs to stop, and returns how many runs were affected. A run stays
+   * active until its handler returns, even if its job was removed.
    */
   public int cancelRuns(String id) {
     client.startup().awaitDeferred();
     return (int) calls.json(new Request("DELETE", "runs", id).exactlyOnce()).number("count");
+  }
+
+  /**
+   * Works like {@link #cancelRuns}, but records the runs as {@code aborted} immediately. Use it for
+   * a handler that hangs: later runs can then overlap with that handler.
+   */
+  public int abandonRuns(String id) {
+    client.startup().awaitDeferred();
+    var request = new Request("DELETE", "runs", id).option("abandon", true);
+    return (int) calls.json(request.exactlyOnce()).number("count");
   }
 
   /** Returns up to {@code limit} of the job's runs, newest first. */

@@ -334,7 +334,6 @@ public final class Session {
         var body = Map.of("after", state.index(), "known", known,
             "wait_ms", Duration.ofNanos(wait));
         send(sign(new Request("POST", "session/poll").json(body).requiringQuorum(true)
-            .header("Coterie-Handlers-Stopped", String.valueOf(owner.hasStoppedHandlers()))
             .in(Lane.DIRECT)), wait + transport.options().attemptTimeout());
       }
     }

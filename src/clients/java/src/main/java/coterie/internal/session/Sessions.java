@@ -56,11 +56,6 @@ public final class Sessions {
 
     /** Reports that the client has to work without a session for now. */
     void onUnavailable();
-
-    /** Returns whether a passivation has ended its drain, and asked all handlers to stop. */
-    default boolean hasStoppedHandlers() {
-      return false;
-    }
   }
 
   public Sessions(Transport transport, SessionOptions options) {
@@ -200,10 +195,6 @@ public final class Sessions {
     if (observer != null) {
       observer.onState(state);
     }
-  }
-
-  boolean hasStoppedHandlers() {
-    return observer != null && observer.hasStoppedHandlers();
   }
 
   void onLapsed(Session session) {
