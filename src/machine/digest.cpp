@@ -44,6 +44,7 @@ void add_fields(digest_builder& d, const global_record& r) {
   if (r.level >= level_with::safe_resends)
     d.add(r.keys_tracked_since, r.removed.last_journal_id, r.removed.forgotten_key);
   if (r.downtime != milliseconds(0)) d.add('d', r.downtime);
+  if (r.max_lag != milliseconds(0)) d.add('l', r.max_lag);
 }
 
 void add_fields(digest_builder& d, const member_record& r) {

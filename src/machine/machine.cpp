@@ -19,9 +19,10 @@ void add_leap(global_record& g, milliseconds by) {
   g.leapt = std::clamp(g.leapt + by, g.last_stamp - last_stamp, g.last_stamp - first_stamp);
 }
 
-void add_downtime(global_record& g, milliseconds more) {
+void record_downtime(global_record& g, const set_time& c) {
   constexpr milliseconds longest = last_stamp - first_stamp;
-  g.downtime = std::min(g.downtime + std::clamp(more, milliseconds(0), longest), longest);
+  g.downtime = std::min(g.downtime + std::clamp(c.downtime, milliseconds(0), longest), longest);
+  g.max_lag = std::clamp(c.max_lag, milliseconds(0), longest);
 }
 
 // The kind of a limit stays out of the state, which must be equal on all versions.
@@ -203,7 +204,7 @@ void foresee(global_record& g, const command& c) {
   if (const auto* x = get_if<set_time>(&c.body)) {
     g.last_stamp = std::clamp(x->now, first_stamp, last_stamp);
     add_leap(g, x->leap);
-    add_downtime(g, x->downtime);
+    record_downtime(g, *x);
   }
   if (const auto* x = get_if<raise_level>(&c.body); x != nullptr && x->level > g.level) {
     g.level = x->level;
@@ -217,7 +218,7 @@ answer machine::set(turn& t, const set_time& c) {
     for (const auto& s : services_) s.state->on_time_set_back(t, now);
   globals_.last_stamp = now;
   leap(c.leap);
-  add_downtime(globals_, c.downtime);
+  record_downtime(globals_, c);
   return done();
 }
 

@@ -107,8 +107,10 @@ struct set_time {
   milliseconds leap{0};  ///< by how much the time was set, of what is no passing of time; negative: back
   /// The cluster was down for this much of this leap, or of an earlier one that could not say so at its level.
   milliseconds downtime{0};
+  milliseconds max_lag{0};  ///< The new value of global_record::max_lag.
   command_traits traits() const {
-    const auto level = downtime == milliseconds(0) ? level_with::time_corrections : level_with::counted_downtime;
+    const bool concerns_keys = downtime != milliseconds(0) || max_lag != milliseconds(0);
+    const auto level = concerns_keys ? level_with::counted_downtime : level_with::time_corrections;
     return {level, sender::leader_only, effect::housekeeping, resubmit::if_asked, own_entry};
   }
 };
@@ -194,6 +196,9 @@ struct global_record {
   log_index keys_tracked_since{};
   removed_names removed{};
   milliseconds downtime{0};  ///< The part of `leapt` in which the cluster was down: the sum of all set_time::downtime.
+  /// Log time may be this far behind, because the voters' clocks have disagreed since an outage. That part of the next
+  /// leap is no downtime.
+  milliseconds max_lag{0};
 
   static constexpr std::string_view key_classes = "g";
   bytes storage_key() const { return class_key('g'); }

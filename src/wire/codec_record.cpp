@@ -27,6 +27,7 @@ void put(GlobalRecord::Builder b, const machine::global_record& v) {
   b.setRemovedJournalId(v.removed.last_journal_id);
   b.setRemovedKey(v.removed.forgotten_key.value);
   b.setDowntime(v.downtime.count());
+  b.setMaxLag(v.max_lag.count());
 }
 
 machine::global_record get(GlobalRecord::Reader r) {
@@ -44,7 +45,8 @@ machine::global_record get(GlobalRecord::Reader r) {
           get_text(r.getLeadZone()),
           log_index(r.getKeysTrackedSince()),
           {r.getRemovedJournalId(), log_index(r.getRemovedKey())},
-          get_duration(r.getDowntime())};
+          get_duration(r.getDowntime()),
+          get_duration(r.getMaxLag())};
 }
 
 void put(MemberRecord::Builder b, const machine::member_record& v) {

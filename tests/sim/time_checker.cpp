@@ -21,7 +21,10 @@ constexpr milliseconds late = 10s;    // no job is claimed later, when all is we
 
 time_checker::time_checker(world& w, committed_log& l) : world_(w), log_(l) {
   l.told.emplace_back([this](const committed_log::item& x) { check_downtime(x); });
-  l.jumped.emplace_back([this] { outage_after_.reset(); });
+  l.jumped.emplace_back([this] {
+    outage_after_.reset();
+    max_lag_ = log_.state().globals().max_lag;
+  });
 }
 
 void time_checker::on_start(std::size_t node) {
@@ -33,6 +36,7 @@ void time_checker::on_start(std::size_t node) {
 
 // read_ending() checks that keys expire by machine::key_time(). This checks how that time advances.
 void time_checker::check_downtime(const committed_log::item& x) {
+  const auto lag = std::exchange(max_lag_, log_.state().globals().max_lag);
   const bool ends_outage = outage_after_ && x.term > *outage_after_;
   if (ends_outage) outage_after_.reset();
   if (log_.state().globals().level < level_with::counted_downtime || holds_alternative<machine::raise_level>(x.body))
@@ -41,7 +45,7 @@ void time_checker::check_downtime(const committed_log::item& x) {
   const auto max = std::exchange(max_downtime_.try_emplace(x.term, duration::max()).first->second, duration::zero());
   const auto* set = get_if<machine::set_time>(&x.body);
   if (set == nullptr || set->leap <= 0ms) return;
-  if (ends_outage && set->downtime < set->leap)
+  if (ends_outage && set->downtime < set->leap - lag)
     world_.watch.violation(fmt::format("the TTLs of keys ignore an outage of {} ms", set->leap.count()));
   if (set->downtime > max)
     world_.watch.violation(

@@ -38,6 +38,7 @@ class time_checker {
   bool right_ = false;  ///< it has found back
   term_number led_in_{};
   std::optional<term_number> outage_after_;  ///< The last term before an outage that no command has followed yet.
+  std::chrono::milliseconds max_lag_{0};     ///< The state's value after the previous command.
   std::map<std::size_t, virtual_time> started_;
   /// The most downtime that each term's leader may record.
   std::map<term_number, duration> max_downtime_;

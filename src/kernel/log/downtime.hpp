@@ -39,6 +39,10 @@ class downtime_meter {
   bool is_measuring() const;
   /// Returns the downtime to record before the next command, given the correction of log time that is due.
   milliseconds due(const std::optional<machine::set_time>& correction) const;
+  /// Returns the value of global_record::max_lag to record, given how far the voters' time may be ahead of log time
+  /// now. Only an outage raises it. The result equals logged_lag() unless the change is worth a command.
+  milliseconds max_lag(milliseconds uncertainty) const;
+  milliseconds logged_lag() const { return log_ ? log_->max_lag : milliseconds(0); }
   /// Returns the sum that the state will have after this leader's entries, or nullopt on a follower.
   std::optional<milliseconds> logged() const { return log_ ? std::optional(log_->downtime) : std::nullopt; }
 
@@ -46,7 +50,7 @@ class downtime_meter {
   struct leader_log {
     feature_level level = first_level;
     bool has_proposed = false;
-    milliseconds downtime{0}, waited{0};
+    milliseconds downtime{0}, max_lag{0}, waited{0};
     /// The downtime that waits for its feature level. A new TTL cancels it, because that key would expire early.
     milliseconds postponed{0};
   };

@@ -36,7 +36,9 @@ void replica::take_read(held_reads::read r) {
     return end && *end <= key_time();
   };
   const auto needs_command = [&] {
-    return has_come(machine_.key_time()) || (may_lack_downtime() && machine_.expiry_after(machine_.key_time()));
+    // Until this leader is ready, the entries that it has inherited may set a TTL that the state does not have yet.
+    return has_come(machine_.key_time()) ||
+           (may_lack_downtime() && (!leading() || machine_.expiry_after(machine_.key_time())));
   };
   if (!leads_ || ctx_.opt->bug == planted_bug::late_end || !needs_command()) return pass_read(r);
   const auto is_under_way = [&] { return ending_.index > core_.applied() && !has_come(ending_.key_time); };

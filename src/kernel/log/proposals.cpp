@@ -80,11 +80,12 @@ result<log_time::reading> replica::correct_time() {
   if (!voters && downtime_.is_measuring())
     return fail(errc::unavailable, "the leader has not read the voters' clocks yet: try again");
   auto r = time_.read(voters, ctx_.now);
-  if (const auto downtime = downtime_.due(r.correction); downtime > 0ms) {
-    if (!r.correction) r.correction = machine::set_time{r.stamp};
-    r.correction->downtime = downtime;
-  }
-  if (!r.correction) return r;
+  const auto downtime = downtime_.due(r.correction);
+  const auto max_lag = voters ? downtime_.max_lag(voters->high - r.now) : downtime_.logged_lag();
+  if (!r.correction && downtime == 0ms && max_lag == downtime_.logged_lag()) return r;
+  if (!r.correction) r.correction = machine::set_time{r.stamp};
+  r.correction->downtime = downtime;
+  r.correction->max_lag = max_lag;
   std::vector<machine::command> one(1);
   one[0].body = *r.correction;
   if (const auto ok = append(one, r.stamp); !ok) return tl::unexpected(ok.error());

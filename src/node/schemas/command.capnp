@@ -168,6 +168,7 @@ struct Command $C.variant("machine") {
       now @57 :Int64;
       leap @58 :Int64;
       downtime @123 :Int64 $C.since("counted_downtime");
+      maxLag @124 :Int64 $C.since("counted_downtime");
     }
     correctJobs :group {
       jobs @59 :List(JobTime);

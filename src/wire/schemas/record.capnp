@@ -24,6 +24,7 @@ struct GlobalRecord {  # g: what there is once
   removedJournalId @14 :UInt64;
   removedKey @15 :UInt64;
   downtime @16 :Int64;  # how much of leapt the cluster was down
+  maxLag @17 :Int64;  # how far the log's time may be behind
 }
 
 struct IdRange {

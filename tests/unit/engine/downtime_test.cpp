@@ -87,6 +87,39 @@ TEST_CASE("downtime: a minority's clock that is ahead at the restart expires not
   CHECK(w.minutes_left("short", 2) == 10);
 }
 
+TEST_CASE("downtime: a minority's clock that held log time back expires nothing early at the next restart") {
+  expiring_nodes w(3);
+  w.stop_for(1h);
+  w.set_wall(1, -1h);
+  w.restart(0);
+  w.restart(1);
+  REQUIRE(w.run_until([&] { return w.active(0); }));
+  w.put("new", 30min);
+  const bool clocks_agree_before = GENERATE(false, true);
+  if (clocks_agree_before) {
+    w.restart(2);
+    w.run(15s);
+    CHECK(w.state().globals().max_lag == milliseconds(0));
+    w.kill(2);
+  }
+  w.kill(0);
+  w.kill(1);
+  w.pass(10min);
+  w.restart(0);
+  w.restart(2);
+  CHECK(w.minutes_left("new") == 20);
+}
+
+TEST_CASE("downtime: the first read sees no expired key that only the log had when the cluster stopped") {
+  active_nodes w(3);
+  w.run(3s);
+  expect<wire::kv_stepped>(w.ask(0, wire::step_kv{{.ops = {{machine::kv_action::put, "code", "v", 0, 5min}}}}));
+  for (std::size_t i = 0; i < w.size(); ++i) w.kill(i);
+  w.pass(1h);
+  for (std::size_t i = 0; i < w.size(); ++i) w.restart(i);
+  CHECK(expect<wire::kv_list>(w.ask(GENERATE(as<std::size_t>(), 0, 1, 2), wire::get_kv{"code"})).values.empty());
+}
+
 TEST_CASE("downtime: a jump after the restart expires nothing, even during an election") {
   expiring_nodes w(3);
   w.stop_for(5min);
