@@ -318,7 +318,7 @@ class [[gnu::visibility("default")]] job_service {
   std::string schedule_job(const job_config&, const job_options&);
   std::string schedule_job(const job_config&, const job_options&, std::error_code&);
   /// Removes a job from the cluster. Returns false if it does not exist. A run in progress continues, and counts as
-  /// the previous run of a new job that has this id. To update a job, schedule it with if_exists::replace instead.
+  /// the previous run of a new job that has this id. To update a job, schedule it again instead.
   bool unschedule(std::string_view id);
   bool unschedule(std::string_view id, std::error_code&);
 

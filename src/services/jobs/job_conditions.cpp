@@ -155,22 +155,28 @@ void add_jobs_behind_hung_handlers(const machine::machine& m, wall_time now, wir
 }
 
 // A drain may still be waiting for a run, and a run may remove and schedule its own job, so neither proves a hang.
-bool seems_hung(const machine::job_record& job, const machine::job_run_record& run, wall_time now) {
+bool seems_hung(const machine::job_record& job, const machine::job_run_record& run, bool is_drained, wall_time now) {
   constexpr std::chrono::seconds time_to_stop{10}, time_to_drain{60};
   const auto since = std::max(run.interrupted_at, run.claimed);
-  if (!(run.cancelled || run.drained || run.removed) || now - since < time_to_stop) return false;
+  if (!(run.cancelled || is_drained || run.removed) || now - since < time_to_stop) return false;
   const bool holds_up_run = !job.owed.empty() || job.last > since || (job.next && *job.next + delay_of(job) < now);
-  return run.cancelled || holds_up_run || (run.drained && now - since >= time_to_drain);
+  return run.cancelled || holds_up_run || (is_drained && now - since >= time_to_drain);
 }
 
 void collect_hung_runs(const machine::machine& m, wall_time now, job_sample& hung) {
+  // A drain that began below level 10 has not marked its runs.
+  const auto is_drained = [&](const machine::job_run_record& run) {
+    const auto* session = m.session(run.session);
+    return run.drained || (session != nullptr && !session->active);
+  };
   for (const auto id : jobs_in(m).ids_with_runs()) {
     const auto* job = jobs_in(m).find(id);
     if (job == nullptr || job->config.on_overlap == machine::overlap_policy::allow) continue;
-    const auto run = std::ranges::find_if(job->running, [&](const auto& r) { return seems_hung(*job, r, now); });
+    const auto run =
+        std::ranges::find_if(job->running, [&](const auto& r) { return seems_hung(*job, r, is_drained(r), now); });
     if (run == job->running.end()) continue;
     const auto* member = m.who().member(run->node);
-    const auto* event = run->cancelled ? "cancellation" : run->drained ? "drain" : "removal";
+    const auto* event = run->cancelled ? "cancellation" : is_drained(*run) ? "drain" : "removal";
     hung.ids.emplace_back(id);
     hung.described.push_back(fmt::format("{} (on {}, despite a {})", id,
                                          run->instance.empty() && member != nullptr ? member->name : run->instance,

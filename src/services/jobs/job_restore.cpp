@@ -24,7 +24,7 @@ restored_jobs job_table::lose_due_runs(turn& t, const calendar::zone_set* zones)
     if (const auto by_new_rules = retimed(it->second, t.globals.last_stamp, zones)) set_time(t, *by_new_rules);
     change(it, [&](job_record& job) {
       job.succeeded = last_success(job).value_or(wall_time());
-      bool has_lost = lose_owed_runs(t, job) || !job.running.empty();
+      bool has_lost = lose_owed_runs(t, job) || !std::ranges::all_of(job.running, &job_run_record::removed);
       // The times of a paused job are skipped, at the latest when it is resumed.
       if (!job.paused && job.next && *job.next <= due_until(job, t)) {
         if (const auto* zone = rules_of(job.config.when, zones)) {

@@ -373,9 +373,10 @@ void job_table::end_run(turn& t, map::iterator it, job_run_record run) {
         run.what == outcome::unavailable || retried || (run.what == outcome::lost && job.config.rerun_if_lost);
     if (run.what == outcome::success && t.level >= level_with::job_outcomes) job.succeeded = t.stamp;
     if (run.cancelled || run.what == outcome::success || run.what == outcome::aborted) return;
-    const bool keeps_waiting =
-        t.level >= level_with::late_jobs && run.what == outcome::unavailable && !max_delay(job, run);
-    if (!wanted || (run.attempt >= t.max.attempts && !keeps_waiting) || job.owed.size() >= t.max.running_per_job)
+    // Attempts that never started do not use up the retries, which have their own limit.
+    const bool goes_on =
+        t.level >= level_with::late_jobs && (retried || (run.what == outcome::unavailable && !max_delay(job, run)));
+    if (!wanted || (run.attempt >= t.max.attempts && !goes_on) || job.owed.size() >= t.max.running_per_job)
       return on_failure(t, job, run);
     auto again = run;
     if (retried) {

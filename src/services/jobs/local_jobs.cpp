@@ -234,7 +234,7 @@ void local_jobs::order(call_id id, const std::string& job, machine::job_order wh
     return ctx_.refuse(id, errc::passive,
                        "this node is passive, so it runs no jobs: activate it, or run the job later");
   // While the node takes no work, an order only decides whether the job stays paused once it takes work again.
-  const bool rests = closed_ && !is_one_time(jobs_in(state_).all().at(job).config);
+  const bool rests = closed_ && has(job) && !is_one_time(jobs_in(state_).all().at(job).config);
   if (rests && what == machine::job_order::resume) {
     const bool fresh = jobs_in(state_).all().at(job).paused && resting_.insert(job).second;
     return ctx_.reply(id, wire::job_ordered{fresh ? 1u : 0u});

@@ -49,6 +49,8 @@ void job_table::prepare(const machine& m, command& c, const outlook& look) const
   // The time of a single one may have come, and is not to come again with a new configuration.
   const bool came = old != nullptr && old->config.when == job->config.when && is_past(job->config.when, c.stamp);
   job->next = zone != nullptr && !came ? first_time(job->config, c.stamp, *zone) : std::nullopt;
+  // A job that was created with a past time is due a moment after its creation, which may still be ahead.
+  if (came && old->next > c.stamp) job->next = old->next;
   job->offset = zone != nullptr ? offset_of(job->config.when, job->next, *zone) : std::chrono::minutes(0);
   job->rules = zone != nullptr ? zone->digest : 0;
   job->retimed.reset();
@@ -72,6 +74,10 @@ void job_table::prepare(const machine& m, command& c, const outlook& look) const
   job->due = fires_due(*old, {}, look, due_limit(max), max);
   if (auto f = fire_delayed(*old, job->due.empty() ? old->next : job->due.back().next, look))
     job->due.push_back(std::move(*f));
+  // A one-time job that gets another time is moved: its run that has long lacked a runner does not happen as well.
+  if (is_one_time(old->config) && job->next && !m.runnable(old->config.runner))
+    for (auto& f : job->due)
+      if (!f.what && f.scheduled + delay_of(*old) + short_wait < look.now) f.what = outcome::skipped;
   skip_surplus(*job, *old, max);
 }
 

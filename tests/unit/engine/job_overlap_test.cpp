@@ -92,6 +92,10 @@ TEST_CASE("overlap: the run of a removed job can be cancelled and abandoned, and
     w.run(100ms);
     CHECK(refusal(w.ask(0, wire::order_job{"j", machine::job_order::abandon})) == errc::not_found);
   }
+  SECTION("it is abandoned on a passive node") {
+    expect<wire::done>(w.ask(0, wire::passivate_node{1s}, 2min));
+    CHECK(w.order(machine::job_order::abandon) == 1);
+  }
   SECTION("it is abandoned") {
     CHECK(w.order(machine::job_order::abandon) == 1);
     CHECK(is<wire::done>(w.ask(0, wire::passivate_node{1min}, 5s)));
@@ -113,6 +117,24 @@ TEST_CASE("overlap: a run that schedules its own job again is no hung handler, a
   CHECK(w.job().owed.empty());
   CHECK(w.starts_next_run());
   CHECK(w.count_recorded(machine::outcome::failed) == 0);
+}
+
+TEST_CASE("overlap: a job that its own run schedules for the present starts when that run returns") {
+  overlap_world w(GENERATE(false, true));
+  w.add.job.config.when = calendar::once_schedule{};
+  w.interrupt("removal");
+  CHECK(!w.starts_next_run());
+  expect<wire::done>(w.finish(w.hung));
+  CHECK(w.starts_next_run());
+}
+
+TEST_CASE("overlap: at level 9, a handler that has outlasted a passivation is named") {
+  engine::options o;
+  o.level = base_level;
+  overlap_world w(false, o);
+  expect<wire::done>(w.ask(0, wire::passivate_node{1s}, 2min));
+  w.run(61s);
+  CHECK_THAT(w.hung_handlers(), Catch::Matchers::EndsWith("despite a drain)"));
 }
 
 TEST_CASE("overlap: a job that allows it does not wait for the run of a removed job") {

@@ -51,3 +51,31 @@ TEST_CASE("below the feature level for it, an update keeps an immediate job and 
   hourly.job.config.when = calendar::interval_schedule{1h};
   CHECK(expect<wire::job_added>(w.ask(0, hourly)).changed);
 }
+
+TEST_CASE("a one-time job that is updated before its first millisecond has passed runs once") {
+  job_world w;
+  const auto runner = w.runner();
+  auto first = immediate_update(1), second = immediate_update(2);
+  first.job.config.when = second.job.config.when = calendar::once_schedule{w.now().wall - 1min};
+  first.local = second.local = GENERATE(false, true);
+  expect<wire::job_added>(w.ask(0, first));
+  expect<wire::job_added>(w.ask(0, second));
+  w.run(2s);
+  CHECK(w.runs(runner).size() == 1);
+}
+
+TEST_CASE("a one-time job that has long waited for its runner runs only at the time to which it is moved") {
+  job_world w;
+  auto add = immediate_update(0);
+  add.job.config.when = calendar::once_schedule{w.now().wall + 1s};
+  expect<wire::job_added>(w.ask(0, add));
+  w.run(70s);
+  add.job.config.when = calendar::once_schedule{w.now().wall + 10s};
+  expect<wire::job_added>(w.ask(0, add));
+  const auto runner = w.runner();
+  w.run(5s);
+  CHECK(w.runs(runner).empty());
+  expect<wire::done>(w.finish(w.first_run(runner)));
+  w.run(2s);
+  CHECK(w.runs(runner).size() == 1);
+}
