@@ -217,7 +217,9 @@ std::string zone_of_job(client& node, const std::string& id, const stale_options
 }
 
 /// Fails if the job that `job add` has left unchanged is not the one that it was given.
-void require_same(const wire::job_info& existing, const machine::job_config& wanted) {
+void require_same(const wire::job_info& existing, machine::job_config wanted) {
+  // Below feature level 10, a catch_up of one hour is stored as the default, which is an hour if the job recurs.
+  if (catch_up_of(existing.job.config) == catch_up_of(wanted)) wanted.catch_up = existing.job.config.catch_up;
   if (const auto options = differing_options(existing.job.config, wanted); !options.empty())
     throw command_error(failed,
                         fmt::format("the job '{}' already exists, and differs in {}: add --replace to change it, or "
@@ -320,7 +322,7 @@ int job_remove(const common& c, const std::string& id) {
   else if (running == 0)
     print_text(fmt::format("{} is removed\n", id));
   else
-    print_text(fmt::format("{} is removed, but {} still executing, and a new job with this id waits for that\n", id,
+    print_text(fmt::format("{} is removed, but {} still executing\n", id,
                            running == 1 ? std::string("its run is") : fmt::format("{} of its runs are", running)));
   return ok;
 }

@@ -69,6 +69,10 @@ void add_queue_and_journal_parts(const kv_step_options& parts, machine::step_kv&
   for (const auto& m : parts.entries) {
     item.type = m.type;
     item.message = m.message;
+    if (!item.key.empty() && std::ranges::count(parts.entries, m.target, &addressed_message::target) > 1)
+      throw command_error(wrong_usage, fmt::format("--idempotency-key identifies a single entry of a queue, but "
+                                                   "--enqueue names '{}' more than once",
+                                                   m.target));
     step.entries.push_back({m.target, item, !parts.skips_duplicates});
   }
   for (const auto& m : parts.appends) step.appends.push_back({m.target, m.type, m.message});

@@ -58,7 +58,7 @@ class keeper {
       const auto number = static_cast<int>(info.ssi_signo);
       if (info.ssi_code == SI_USER && ::getpgid(static_cast<pid_t>(info.ssi_pid)) == options_.command)
         ::kill(options_.caller.pid, number);
-      else if (may_end(number) && (number != SIGHUP || !is_under_nohup()))
+      else if (may_end(number) && (number != SIGHUP || (!is_under_nohup() && report_.service_signal == 0)))
         report_.service_signal = number;
     }
   }

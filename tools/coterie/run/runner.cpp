@@ -148,7 +148,8 @@ class command_run {
     if (end.start_error) return job_result::unavailable(end.start_error->what());
     const auto message = cut(rest_.empty() ? last_ : rest_, longest_message);
     if (late) return job_result::failed(fmt::format("stopped after its timeout of {}", human(*opt_.timeout)));
-    const bool has_quit = end.service_signal != 0 && end.exit_status() == 0;
+    // SIGHUP only reloads a node, and `pkill -HUP coterie` also reaches the keeper.
+    const bool has_quit = end.service_signal != 0 && end.service_signal != SIGHUP && end.exit_status() == 0;
     if (told || has_quit) return job_result::aborted(message.empty() ? "stopped" : message);
     if (end.exit_status() == 0) return job_result::success(message);
     return job_result::failed(cut(end.failure_message(message), longest_message));
