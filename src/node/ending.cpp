@@ -176,6 +176,8 @@ bool ending::settle() {
   }
   // Out of the registry, but its vote may still be needed to take it out of the configuration (thesis 4.2.2).
   if (leaving && !e.out) {
+    // A peer that has applied the removal may have forgotten this node, and would miss its invalidations.
+    all_.services.messages.bus.gate().close();
     e.out = all_.leader.joining.is_out();
     if (!e.out && late && !std::exchange(e.late_told, true))
       ctx_.log(
