@@ -96,6 +96,11 @@ asio_dep = declare_dependency(compile_args: '-DASIO_STANDALONE', dependencies: [
 # Beast's parser asserts things about its input that are false for an empty chunked body that arrives in pieces.
 boost_dep = declare_dependency(compile_args: '-DBOOST_DISABLE_ASSERTS', dependencies: boost_headers_dep)
 
+capnp_deps = [capnp_dep, kj_dep]
+if not cpp.check_header('capnp/blob.h', dependencies: capnp_dep, args: '-std=c++20')
+  capnp_deps += declare_dependency(include_directories: 'src/wire/overlay')
+endif
+
 capnp_program = find_program('capnp', required: false)
 if not capnp_program.found()
   error('coterie needs capnp, the schema compiler: on Debian and Ubuntu, apt-get install capnproto')

@@ -33,7 +33,7 @@ if have_libcoterie
   if can_link
     foreach part : ['main', 'node', 'own', 'flags']
       parts += static_library('libraries_' + part, 'libraries' / part + '.cpp', include_directories: public_include,
-        override_options: 'optimization=0', pic: true)
+        dependencies: capnp_deps, override_options: 'optimization=0', pic: true)
     endforeach
   endif
   test('guest_libraries', files('libraries.py'),

@@ -104,7 +104,7 @@ def check_growth():
         (tree / "released.codec.h").write_text(schemas.sizes_header(RECORD))
         libraries = subprocess.check_output(["pkg-config", "--cflags", "--libs", "capnp", "fmt"], text=True).split()
         subprocess.run([*shlex.split(os.environ.get("CXX", "c++")), "-std=c++20", f"-I{tree}", f"-I{ROOT}/src", f"-I{ROOT}/include",
-                        ROOT / "tests/released/grown_schemas.cpp", "-o", tree / "decode", *libraries], check=True)
+                        f"-I{ROOT}/src/wire/overlay", ROOT / "tests/released/grown_schemas.cpp", "-o", tree / "decode", *libraries], check=True)
 
         def decoded(file, struct, *rest):
             return subprocess.run([tree / "decode", struct], input=encode(file, struct, *rest), stdout=subprocess.PIPE).stdout.decode()

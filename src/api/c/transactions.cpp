@@ -82,7 +82,8 @@ coterie_call* coterie_kv_commit(coterie_node* n, const coterie_txn* t) {
   return c::begin_call(
       n, [&](node& x) { return x.kv().async_commit(c::complete_transaction(t)); },
       [](const std::optional<transaction_result>& applied) {
-        return applied ? c::gift{1, {c::row{.number = applied->revision}}} : c::gift();
+        if (!applied) return c::gift();
+        return c::gift{1, {c::row{.number = applied->revision}}};
       });
 }
 

@@ -49,7 +49,7 @@ generated_headers += custom_target(
 )
 
 schemas_library = static_library('coterie_schemas', generated,
-  dependencies: [capnp_dep, kj_dep],
+  dependencies: capnp_deps,
   cpp_args: '-w',
   override_options: ['warning_level=0', 'werror=false'] + merged,
   gnu_symbol_visibility: 'hidden',
@@ -60,5 +60,5 @@ schemas_dep = declare_dependency(
   sources: generated_headers,
   include_directories: include_directories('.'),
   link_with: schemas_library,
-  dependencies: [capnp_dep, kj_dep],
+  dependencies: capnp_deps,
 )

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "shell/output.hpp"
@@ -11,7 +12,7 @@
 namespace coterie::command {
 
 /// Returns null if `object` has no such key.
-inline const json& value_at(const json& object, const std::string& key) {
+inline const json& value_at(const json& object, std::string_view key) {
   static const json missing;
   const auto found = object.find(key);
   return found == object.end() ? missing : *found;
