@@ -23,7 +23,7 @@ CALLS = {
     "lock exec": [Cluster.lock], "lock list": [Cluster.locks], "lock show": [Cluster.lock_info],
     "lead": [Cluster.campaign], "ask": [Channel.ask],
     "job add": [Jobs.put], "job list": [Jobs.all], "job show": [Jobs.get],
-    "job log": [Jobs.output], "job history": [Jobs.history],
+    "job log": [Jobs.output], "job history": [Jobs.history], "job cancel": [Jobs.cancel],
     "queue add": [Queue.add], "queue work": [Queue.work], "queue wait": [Queue.wait],
     "queue set": [QueueOptions, Queue.set_controls], "queue entries": [EntryFilter],
     "queue retry": [EntryFilter], "queue cancel": [EntryFilter],
@@ -57,7 +57,8 @@ OWN_CALLS = {
     "kv list": {"values": Values.items},
     "kv txn": {"put": coterie.Put, "remove": coterie.Remove, "remove-prefix": coterie.RemovePrefix,
                "add": Add, "append": coterie.Append, "enqueue": coterie.Enqueue,
-               "if-current": coterie.IfCurrent, "complete": coterie.Complete}}
+               "if-current": coterie.IfCurrent, "complete": coterie.Complete,
+               "skip-if-duplicate": coterie.Enqueue}}
 
 # These options have no counterpart. Most concern the terminal, or do what a program's loop does.
 ONLY_IN_CLI = {
