@@ -56,6 +56,18 @@ system_has_toolchain() { # OPTIONS OF meson setup...
   return $status
 }
 
+# A Debian package must run with Debian's libstdc++, so a newer compiler that comes first on the PATH cannot build it.
+debian_compiler=/usr/bin/g++
+
+has_debian_compiler() { # BUILD_DIRECTORY
+  grep -qF "\"version\": \"$($debian_compiler -dumpfullversion)\"" "$1/meson-info/intro-compilers.json"
+}
+
+build_for_debian() { # Builds the installed files in build/debian.
+  CXX="$(command -v ccache) $debian_compiler" configure "$build/debian" "${release_options[@]}" -Dtests=disabled -Dmerged=true &&
+    compile "$build/debian" "for Debian" installed
+}
+
 allow_warnings() {
   first_options=("${first_options[@]/werror=true/werror=false}")
   release_options=("${release_options[@]/werror=true/werror=false}")

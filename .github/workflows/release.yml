@@ -27,4 +27,4 @@ jobs:
       command: |
         url=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY
         tools/package --url "$url" --only deb
-        tools/package --url "$url" --only tarball,python-bin,npm-bin,java-bin --built build
+        tools/package --url "$url" --only tarball,python-bin,npm-bin,java-bin --built build/debian

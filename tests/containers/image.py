@@ -12,15 +12,16 @@ import shlex
 import signal
 import subprocess
 
-from installed import clean_root, must
-from nodes import COTERIE, eventually
+from installed import BUILD, clean_root, must
+from nodes import eventually
 
+PROGRAM = BUILD / "tools/coterie/coterie"
 PACKAGING = pathlib.Path(__file__).resolve().parents[2] / "tools/packaging"
 
 
 def libraries():
     """The installed packages of each library that the command names, whether it is linked with it or opens it later."""
-    names = {n.decode() for n in re.findall(rb"(lib[\w+.-]+\.so[.\d]*)\0", pathlib.Path(COTERIE).read_bytes())}
+    names = {n.decode() for n in re.findall(rb"(lib[\w+.-]+\.so[.\d]*)\0", PROGRAM.read_bytes())}
     folder = must("dpkg-query", "-L", "libc6").split("/libc.so.6")[0].rsplit("/", 1)[1]
     found = subprocess.run(["dpkg-query", "-S", *(f"*/{folder}/{n}" for n in names)], capture_output=True, text=True, check=False).stdout
     return sorted({line.split(":")[0] for line in found.splitlines()})
@@ -31,10 +32,10 @@ def pack(folder, needs):
     tree = folder / "package"
     for name in ("DEBIAN", "usr/bin", "etc/coterie", "usr/share/doc/coterie"):
         (tree / name).mkdir(parents=True)
-    must("strip", "-o", tree / "usr/bin/coterie", COTERIE)
+    must("strip", "-o", tree / "usr/bin/coterie", PROGRAM)
     must("install", "-m", "755", PACKAGING / "debian/coterie.postinst", tree / "DEBIAN/postinst")
     must("cp", PACKAGING / "debian/copyright", tree / "usr/share/doc/coterie")
-    (tree / "etc/coterie/coterie.toml").write_text(must(COTERIE, "config", "--sample"))
+    (tree / "etc/coterie/coterie.toml").write_text(must(PROGRAM, "config", "--sample"))
     (tree / "DEBIAN/control").write_text(
         f"Package: coterie\nVersion: 0\nArchitecture: all\nMaintainer: coterie\nDepends: {', '.join(needs)}\nDescription: coterie\n")
     (folder / "packages").mkdir()

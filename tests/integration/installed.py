@@ -6,6 +6,7 @@ its own.
 
 usage: COTERIE=build/tools/coterie/coterie installed.py [--all]
 With --all the subproject is compiled, too, and its main runs: that takes some minutes, so CI leaves it out.
+If COTERIE was not built with Debian's compiler, COTERIE_DEBIAN_BUILD must name a build that was. tools/test sets it.
 """
 
 import atexit
@@ -24,7 +25,7 @@ from certificates import authority
 from nodes import CLI_TIMEOUT, COTERIE, TIMEOUT, check, eventually, finish, skip, workspace
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
-BUILD = pathlib.Path(COTERIE).resolve().parents[2]
+BUILD = pathlib.Path(os.environ.get("COTERIE_DEBIAN_BUILD") or pathlib.Path(COTERIE).resolve().parents[2])
 PROGRAM = re.search(r"```cpp\n(.*?)```", (SOURCE / "docs/reference/cpp.md").read_text(), re.S)[1]
 MAJOR = subprocess.check_output([SOURCE / "tools/version"], text=True).split(".")[0]
 PACKAGES = ["coterie", "libcoterie-dev", f"libcoterie{MAJOR}"]
@@ -92,6 +93,7 @@ class clean_root:
                     files.add(file)
         names = "\n".join(sorted(files))
         must("sh", "-c", 'tar -C / -c --no-recursion --verbatim-files-from -T - | tar -x --keep-directory-symlink -C "$0"', path, input=names)
+        must("ldconfig", "-r", path)  # This machine's links may point to newer libraries that belong to no package.
         (path / "var/lib/dpkg/status").write_text(must("dpkg-query", "-s", *packages))
         for name in ("passwd", "group"):
             shutil.copy(f"/usr/share/base-passwd/{name}.master", path / "etc" / name)
