@@ -16,6 +16,7 @@ from collections.abc import Callable
 from nodes import check, finish
 
 CLIENTS = pathlib.Path(__file__).resolve().parents[2] / "src/clients"
+NODE_VERSION = 26
 NPM = ["--no-audit", "--no-fund", "--no-update-notifier"]
 # npm, tsc and eslint end before V8's optimizer pays, and make much garbage. The client itself runs without these.
 QUICK = ["--no-opt", "--min-semi-space-size=64", "--max-semi-space-size=64", "--single-threaded-gc"]
@@ -36,6 +37,19 @@ def run(folder: pathlib.Path, *words: object, **environment: str) -> tuple[bool,
 def require(what: str, good: bool, output: str) -> None:
     if not check(what, good, output):
         finish()
+
+
+def missing_node(node: str = "node") -> str | None:
+    """Returns the reason to skip a test that needs Node.js and npm, or None. `node` is checked besides the one on the PATH."""
+    needed = f"it needs Node.js {NODE_VERSION} or later with npm"
+    for program in ("node", node, "npm"):
+        if not shutil.which(program):
+            return f"{needed}, but {program} is missing"
+    for program in ("node", node):
+        version = subprocess.check_output([program, "--version"], text=True).strip()
+        if int(re.findall(r"\d+", version)[0]) < NODE_VERSION:
+            return f"{needed}, but {program} is {version}"
+    return None
 
 
 def quick_node() -> list[str]:

@@ -27,7 +27,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(HERE.parent / "integration"))
 
-from client_builds import NPM, PATIENCE, copy_with_dependencies, install_typescript, quick_node, run, skip  # noqa: E402
+from client_builds import NPM, PATIENCE, copy_with_dependencies, install_typescript, missing_node, quick_node, run, skip  # noqa: E402
 from nodes import COTERIE, TIMING, check, cluster, finish, workspace  # noqa: E402
 from ports import free_ports  # noqa: E402
 
@@ -250,12 +250,10 @@ def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
 
 
 def main() -> None:
-    for tool in ("node", "npm", "openssl", NODE):
-        if not shutil.which(tool):
-            skip(f"{tool} is missing")
-    version = run(HERE, "node", "--version")[1].strip()
-    if tuple(map(int, re.findall(r"\d+", version)[:2])) < (18, 18):
-        skip(f"Node.js {version} is older than 18.18")
+    if why := missing_node(NODE):
+        skip(why)
+    if not shutil.which("openssl"):
+        skip("openssl is missing")
     for name in ("COTERIE_API", "COTERIE_TOKEN", "COTERIE_CA", "COTERIE_APP", "COTERIE_INSTANCE", "COTERIE_SESSIONS", "FORCE_COLOR"):
         os.environ.pop(name, None)
     os.environ["COTERIE_BIN"] = os.path.abspath(COTERIE)

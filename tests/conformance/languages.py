@@ -6,7 +6,7 @@ import re
 import shutil
 import sys
 
-from client_builds import CLIENTS, build_once, install_typescript, java_jar, require, run, skip
+from client_builds import CLIENTS, build_once, install_typescript, java_jar, missing_node, require, run, skip
 from typescript import NODE
 
 DRIVERS = pathlib.Path(__file__).resolve().parent / "drivers"
@@ -17,7 +17,7 @@ def need(tool: str, version: tuple[int, ...] = ()) -> None:
     if not shutil.which(tool):
         skip(f"{tool} is not installed")
     if version:
-        found = re.search(r"^(?:v|javac )([\d.]+)", run(DRIVERS, tool, "--version")[1], re.M)
+        found = re.search(r"^javac ([\d.]+)", run(DRIVERS, tool, "--version")[1], re.M)
         if not found or tuple(map(int, found[1].split("."))) < version:
             skip(f"{tool} is older than {'.'.join(map(str, version))}")
 
@@ -29,8 +29,8 @@ def build_python(folder: pathlib.Path) -> list[str]:
 
 
 def build_typescript(folder: pathlib.Path) -> list[str]:
-    need("node", (18, 18))
-    need("npm")
+    if why := missing_node(NODE):
+        skip(why)
     install_typescript(folder.parent, folder)
     return ["env", "-u", "NODE_EXTRA_CA_CERTS", NODE, str(shutil.copy(DRIVERS / "driver.mjs", folder))]
 

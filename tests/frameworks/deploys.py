@@ -33,10 +33,9 @@ sys.dont_write_bytecode = True
 sys.path[1:1] = [str(ROOT / "tests/clients"), str(ROOT / "tests/integration"), str(ROOT / "tests/chaos")]
 
 import network  # noqa: E402
-from client_builds import copy_with_dependencies, install_typescript, quick_node, require, run, skip as skip_all, typescript_build  # noqa: E402
+from client_builds import copy_with_dependencies, install_typescript, missing_node, quick_node, require, run, skip as skip_all, typescript_build  # noqa: E402
 from nodes import COTERIE, TIMEOUT, TIMING, alive, check, eventually, finish, results, same, skip, workspace  # noqa: E402
 from released import COMMITS, released  # noqa: E402
-from typescript import node_version  # noqa: E402
 
 APPS = ROOT / "tests/frameworks/deploys_apps"
 OLD_VERSION, OLD_COMMIT = list(COMMITS.items())[-1]
@@ -405,8 +404,8 @@ def test_gunicorn(top: pathlib.Path, versions: list[Version]) -> None:
 
 
 def test_pm2(top: pathlib.Path, versions: list[Version]) -> None:
-    if not all(map(shutil.which, ("node", "npm", "ps"))) or node_version() < (18, 18):
-        skip("pm2", "it needs Node.js 18.18, npm and ps")
+    if (why := missing_node()) or not shutil.which("ps"):
+        skip("pm2", why or "it needs ps")
         return
     build, tools = typescript_build(top), top / "tools"
     copy_with_dependencies(APPS, tools)
@@ -429,7 +428,7 @@ def main() -> None:
         for tool in [word for word in sys.argv[1:] if word != "--timing"] or tests:
             tests[tool](top, versions)
     if not results["passed"] + results["failed"]:
-        skip_all("it needs gunicorn (apt-get install python3-gunicorn), or Node.js 18.18 and npm")
+        skip_all("it needs gunicorn (apt-get install python3-gunicorn), or Node.js 26 and npm")
     finish()
 
 

@@ -17,19 +17,15 @@ sys.dont_write_bytecode = True
 sys.path[:0] = [str(ROOT / "tests"), str(ROOT / "tests/integration")]
 sys.path.append(str(ROOT / "tests/clients"))
 
-from client_builds import NPM, copy_with_dependencies, install_typescript, require, run, skip as skip_all, typescript_build  # noqa: E402
+from client_builds import NPM, copy_with_dependencies, install_typescript, missing_node, require, run, skip as skip_all, typescript_build  # noqa: E402
 from clients.typescript import NO_EXTRA_CAS, NODE, SOURCE, quicken_tools  # noqa: E402
 from nodes import COTERIE, check, finish, skip, workspace  # noqa: E402
 
 CASES = ROOT / "tests/frameworks/typescript_cases"
 PAGES = [ROOT / "docs/how-to" / name for name in ("nodejs-applications.md", "moving-from-bullmq.md")]
 BUN = "@oven/bun-linux-" + ("aarch64" if platform.machine() == "aarch64" else "x64")
-TOOLS = ["esbuild@0.28.2", "jest@29.7.0", f"{BUN}@1.5.0"]
+TOOLS = ["esbuild@0.28.2", "jest@30.5.2", f"{BUN}@1.5.0", "typescript@7.1.2"]
 LONG = "--long" in sys.argv[1:]
-
-
-def node_version() -> tuple[int, ...]:
-    return tuple(map(int, re.findall(r"\d+", run(ROOT, "node", "--version")[1])[:2]))
 
 
 def install(top: pathlib.Path, app: pathlib.Path) -> None:
@@ -50,13 +46,17 @@ def install(top: pathlib.Path, app: pathlib.Path) -> None:
             (app / name).write_text(code)
 
 
-def check_types(build: pathlib.Path, app: pathlib.Path) -> None:
+def check_types(build: pathlib.Path, tools: pathlib.Path, app: pathlib.Path) -> None:
+    """Applications use the latest TypeScript, which is in `tools`. Only the older one in `build` still has the resolution `node10`."""
     (app / "node_modules/@types").symlink_to(build / "node_modules/@types")
     shutil.copy(app / "types.ts", app / "required.cts")
-    tsc = [build / "node_modules/.bin/tsc", "--noEmit", "--strict", "--skipLibCheck", "--target", "es2022", "--lib", "es2022", "--types", "node"]
-    check("the types work with import and require", *run(app, *tsc, "--module", "node16", "types.ts", "required.cts"))
+    options = ["--noEmit", "--strict", "--skipLibCheck", "--target", "es2022", "--lib", "es2022", "--types", "node"]
+    tsc = [tools / "node_modules/.bin/tsc", *options]
+    check("the types work with import and require", *run(app, *tsc, "--module", "nodenext", "types.ts", "required.cts"))
     for module in ("commonjs", "preserve"):
-        check(f"the types work with --module {module}", *run(app, *tsc, "--module", module, "--esModuleInterop", "types.ts"))
+        check(f"the types work with --module {module}", *run(app, *tsc, "--module", module, "types.ts"))
+    node10 = ["--module", "commonjs", "--moduleResolution", "node10", "--ignoreDeprecations", "6.0"]
+    check("the types work with --moduleResolution node10", *run(app, build / "node_modules/.bin/tsc", *options, *node10, "types.ts"))
 
 
 def run_cases(app: pathlib.Path, name: str) -> None:
@@ -71,8 +71,8 @@ def run_cases(app: pathlib.Path, name: str) -> None:
 
 
 def main() -> None:
-    if not all(map(shutil.which, ("node", "npm", NODE))) or node_version() < (18, 18):
-        skip_all("Node.js 18.18 or npm is missing")
+    if why := missing_node(NODE):
+        skip_all(why)
     with workspace() as name:
         top = pathlib.Path(name).resolve()
         quicken_tools(top / "bin")
@@ -85,9 +85,9 @@ def main() -> None:
         if LONG:
             run_cases(app, "examples.js")
             run_cases(app, "mail.test.mjs")
-            check_types(build, app)
             tools = top / "tools"
-            require("npm installs esbuild, Jest and Bun", *run(top, "npm", "install", "--prefix", tools, "--ignore-scripts", *TOOLS, *NPM))
+            require("npm installs esbuild, Jest, Bun and TypeScript", *run(top, "npm", "install", "--prefix", tools, "--ignore-scripts", *TOOLS, *NPM))
+            check_types(build, tools, app)
             os.environ["PATH"] = os.pathsep.join([f"{tools}/node_modules/.bin", f"{tools}/node_modules/{BUN}/bin", os.environ["PATH"]])
             run_cases(app, "toolchains.js")
             run_cases(app, "bun.js")

@@ -14,6 +14,6 @@ function compile(...options) {
 
 rmSync("dist", { recursive: true, force: true });
 compile();
-compile("--outDir", "dist/esm", "--module", "es2022", "--moduleResolution", "bundler",
+compile("--outDir", "dist/esm", "--module", "esnext", "--moduleResolution", "bundler",
   "--declaration", "false", "--noCheck", "--noResolve");
 writeFileSync("dist/esm/package.json", '{ "type": "module", "sideEffects": false }\n');

@@ -1,4 +1,5 @@
 import js from "@eslint/js";
+import { defineConfig } from "eslint/config";
 import ts from "typescript-eslint";
 
 const globals = ["AbortController", "AbortSignal", "Buffer", "URL", "console", "process"];
@@ -11,11 +12,13 @@ export default [
   { ignores: ["dist"] },
   js.configs.recommended,
   { languageOptions: { globals: Object.fromEntries(globals.map((name) => [name, "readonly"])) } },
-  ...ts.config({
+  ...defineConfig({
     files: ["src/**/*.ts"],
     extends: [ts.configs.strictTypeChecked],
     languageOptions: { parserOptions: { project: true } },
     rules: {
+      // The rule rejects `Promise.withResolvers<void>()`.
+      "@typescript-eslint/no-invalid-void-type": "off",
       "@typescript-eslint/restrict-template-expressions": ["error", { allowNumber: true }],
       "no-restricted-syntax": ["error", {
         selector: `BinaryExpression[operator="instanceof"][right.name=/^(${builtIns.join("|")})$/]`,

@@ -7,7 +7,7 @@ import { json } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 
-import { aborted, eventually, finish, gate, open, test, world } from "./harness.js";
+import { aborted, eventually, finish, gate, open, range, test, world } from "./harness.js";
 import { mockNode } from "./session-mock.js";
 
 const { data } = world.one.s;
@@ -140,7 +140,7 @@ await test("an interval has the times that a node computes, without asking one",
 await test("a cron job runs on fetched times, and reports when they are used up", async (use) => {
   const start = Date.parse("2031-01-01T00:00:00Z");
   const minutes = ({ body, reply }) => reply({
-    times: Array.from({ length: 100 }, (_, i) => new Date(Date.parse(body.from) + 60_000 * ++i)),
+    times: range(100).map((i) => new Date(Date.parse(body.from) + 60_000 * (i + 1))),
   });
   const node = await mockNode(use, { "POST schedule": minutes });
   const { jobs } = await node.connect({ sessions: false });

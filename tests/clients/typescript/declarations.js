@@ -2,7 +2,6 @@
 // usage: node declarations.js PACKAGE_DIRECTORY
 import { realpathSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 
 import ts from "typescript";
 
@@ -14,7 +13,7 @@ const printer = ts.createPrinter({ removeComments: true });
 
 export const compile = (files) => ts.createProgram(files, {
   strict: true, noEmit: true, skipLibCheck: true, types: ["node"],
-  target: ts.ScriptTarget.ES2022, module: ts.ModuleKind.Node16,
+  target: ts.ScriptTarget.ES2025, module: ts.ModuleKind.NodeNext,
 });
 
 function textOf(node) {
@@ -104,6 +103,6 @@ function linesOf({ id, name, isValue, declarations, members, statics }) {
 
 export const describe = (exported) => [...new Set(exported.flatMap(linesOf))].sort();
 
-if (realpathSync(process.argv[1]) === fileURLToPath(import.meta.url)) {
+if (import.meta.main) {
   console.log(describe(exportsOf(process.argv[2])).join("\n"));
 }

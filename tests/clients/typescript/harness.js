@@ -67,11 +67,7 @@ export async function aborted(signal) {
   return signal.reason;
 }
 
-export async function all(iterable) {
-  const items = [];
-  for await (const item of iterable) items.push(item);
-  return items;
-}
+export const all = (iterable) => Array.fromAsync(iterable);
 
 export async function take(feed, count) {
   const items = [];
@@ -85,9 +81,8 @@ export const range = (length) => Array.from({ length }, (_, i) => i);
 export const outcomes = (calls) => Promise.all(calls.map((call) => call.catch(({ code }) => code)));
 
 export function gate() {
-  let open;
-  const opened = new Promise((resolve) => (open = resolve));
-  return Object.assign(opened, { open });
+  const { promise, resolve: open } = Promise.withResolvers();
+  return Object.assign(promise, { open });
 }
 
 /** Fallbacks and lost sessions are expected to warn. Any other warning fails the suite. */

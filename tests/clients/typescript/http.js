@@ -118,7 +118,7 @@ await test("an error has the status of a response that is not a node's", async (
   await assert.rejects(values.put("k", ""), { code: "indeterminate", status: 302 });
 });
 
-/** Makes localhost resolve to ::1 and 127.0.0.1 during a test. Node.js 18 tries only the first. */
+/** Makes localhost resolve to ::1 and 127.0.0.1 during a test. */
 function useDualStack(use, triesAllAddresses) {
   const [{ lookup }, selectsFamily] = [dns, net.getDefaultAutoSelectFamily()];
   use({
@@ -156,7 +156,7 @@ async function idleConnection(use) {
   assert(!process.getActiveResourcesInfo().includes("TCPSocketWrap"));
 }
 
-for (const triesAllAddresses of new Set([false, net.getDefaultAutoSelectFamily()])) {
+for (const triesAllAddresses of [false, true]) {
   for (const [title, check] of [
     ["a refused connection is reported, or the next node is used", refusedConnection],
     ["an idle connection to a host's second address lets the process exit", idleConnection],

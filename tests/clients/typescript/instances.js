@@ -57,7 +57,7 @@ await test("an unknown or unconfigured directory is refused", async () => {
   await assert.rejects(cluster.sharedDirectory(), { code: "no_shared_home" });
 });
 
-await test("an instance's local jobs run, replace each other and wait while passive", async (use) => {
+await test("local jobs run, replace each other and wait while passive", async (use) => {
   const { jobs, instance } = use(await open(data));
   const runs = [];
   const first = await jobs.scheduleLocal("j", { everyMs: 1_000 }, () => runs.push("every"));

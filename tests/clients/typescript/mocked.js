@@ -141,7 +141,7 @@ await timingTest("a run that close() interrupts is lost, not handed back", async
 await test("a feed does not read ahead of a slow reader", async (use) => {
   const line = textOf([{ type: "value", key: "k", revision: 1, value: "x".repeat(10_000) }]);
   const { cluster, seen } = await mock(use, async (response) => {
-    // Newer versions of Node.js can confirm a write without letting the client read.
+    // Node.js can confirm a write without letting the client read.
     while (!response.destroyed) await new Promise((done) => response.write(line, done)).then(turn);
   });
   const feed = cluster.values.watch();

@@ -1,11 +1,10 @@
 // The application for PM2, which does the same as app.py. With --check, it only calls `start`.
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
-import { basename, dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { basename, join } from "node:path";
 import { start } from "coterie";
 
-const directory = dirname(fileURLToPath(import.meta.url));
+const directory = import.meta.dirname;
 const monotonic = () => Number(process.hrtime.bigint()) / 1e9;
 
 process.env.COTERIE_BIN = join(directory, "bin/coterie");

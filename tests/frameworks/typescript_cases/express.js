@@ -9,7 +9,7 @@ import { LocalCluster, localCluster } from "coterie/testing";
 import express from "express";
 import session from "express-session";
 
-import { browser, collect, eventually, LONG, PATIENT, skipTime } from "./support.js";
+import { browser, eventually, LONG, PATIENT, skipTime } from "./support.js";
 
 const local = await LocalCluster.start();
 const cluster = await local.connect(PATIENT);
@@ -71,7 +71,7 @@ test("a session expires with its cookie, or after the default TTL", async (t) =>
     await call(store, "set", `age ${originalMaxAge}`, HOUR);
     await call(storeOf(t), "set", `age ${originalMaxAge}`, { cookie: { originalMaxAge } });
   }
-  await eventually(() => collect(cluster.values.keys(t.name)), ({ length }) => length === 1);
+  await eventually(() => Array.fromAsync(cluster.values.keys(t.name)), (all) => all.length === 1);
   assert.deepEqual(await call(store, "all"), [{ ...HOUR, id: "kept" }]);
   await call(store, "clear");
   assert.equal(await call(store, "length"), 0);

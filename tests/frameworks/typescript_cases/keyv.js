@@ -5,17 +5,17 @@ import { after, test } from "node:test";
 import { CoterieError } from "coterie";
 import { KeyvCoterie } from "coterie/keyv";
 import { LocalCluster, localCluster } from "coterie/testing";
-import Keyv5 from "keyv";
+import Keyv6 from "keyv";
 import Keyv4 from "keyv4";
-import Keyv6 from "keyv6";
+import Keyv5 from "keyv5";
 
-import { collect, eventually, LONG, outputOf, PATIENT, skipTime } from "./support.js";
+import { eventually, LONG, outputOf, PATIENT, skipTime } from "./support.js";
 
 const local = await LocalCluster.start();
 const cluster = await local.connect(PATIENT);
 after(() => local.close());
 
-const keysAt = (prefix) => collect(cluster.values.keys(prefix));
+const keysAt = (prefix) => Array.fromAsync(cluster.values.keys(prefix));
 
 test("the calls for one key take effect in call order", async (t) => {
   const store = new KeyvCoterie({ cluster, prefix: "ordered/" });
@@ -56,7 +56,7 @@ for (const [version, Keyv] of [[5, Keyv5], [6, Keyv6]]) {
     assert.deepEqual(await keyv.setMany(entries), [true, true]);
     assert.deepEqual(await keyv.getMany(["b", "c"]), [2, undefined]);
     assert.deepEqual(await keyv.hasMany(["b", "c"]), [true, false]);
-    assert.deepEqual(await collect(keyv.iterator()), [["a", value], ["b", 2]]);
+    assert.deepEqual(await Array.fromAsync(keyv.iterator()), [["a", value], ["b", 2]]);
     assert.deepEqual([await keyv.delete("a"), await keyv.delete("a")], [true, false]);
     await keyv.deleteMany(["b", "c"]);
     assert.deepEqual(await keysAt(`${prefix}basic/`), []);
@@ -64,9 +64,13 @@ for (const [version, Keyv] of [[5, Keyv5], [6, Keyv6]]) {
 
   test(`Keyv ${version} lets the cluster expire keys`, async () => {
     const keyv = open("ttl");
-    for (const ttl of [0, 1e15, 50.5]) await keyv.set(String(ttl), "value", ttl);
-    await eventually(() => keysAt(`${prefix}ttl/`), ({ length }) => length === 2);
-    assert.deepEqual(await keyv.hasMany(["0", String(1e15), "50.5"]), [true, true, false]);
+    const ttls = [undefined, 0, 1e15, 50.5];
+    // A TTL of 0 means no expiry in Keyv 5. Keyv 6.3 removes the key instead.
+    const kept = [true, version === 5, true, false];
+    for (const ttl of ttls) await keyv.set(String(ttl), "value", ttl);
+    const count = kept.filter(Boolean).length;
+    await eventually(() => keysAt(`${prefix}ttl/`), ({ length }) => length === count);
+    assert.deepEqual(await keyv.hasMany(ttls.map(String)), kept);
   });
 
   test(`Keyv ${version} clears only its own namespace`, async () => {
@@ -84,7 +88,7 @@ test("Keyv 4 sets, gets and iterates", async () => {
   const keyv = new Keyv4({ store: new KeyvCoterie({ cluster, prefix: "v4/" }) });
   await keyv.set("a", 1);
   assert.deepEqual(await keyv.get(["a", "b"]), [1, undefined]);
-  assert.deepEqual(await collect(keyv.iterator()), [["a", 1]]);
+  assert.deepEqual(await Array.fromAsync(keyv.iterator()), [["a", 1]]);
 });
 
 test("a key expires on time even if an outage has paused its TTL", async (t) => {
@@ -113,7 +117,7 @@ test("random keys stay distinct and are returned unchanged", async () => {
   store.namespace = "n".repeat(64);
   await store.setMany([...expected].map(([key, value]) => ({ key, value })));
   assert.deepEqual(await store.getMany([...expected.keys()]), [...expected.values()]);
-  assert.deepEqual(new Map(await collect(store.iterator())), expected);
+  assert.deepEqual(new Map(await Array.fromAsync(store.iterator())), expected);
 });
 
 test("a value may have 1 MiB, and a negative TTL removes it", async () => {

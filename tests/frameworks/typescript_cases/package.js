@@ -29,8 +29,8 @@ test("import and require return the same classes and functions", async () => {
   }
 });
 
-test("require works where Node.js cannot require ES modules", () => checkExports("require",
-  process.features.require_module ? ["--no-experimental-require-module"] : []));
+test("require works where it cannot load ES modules, as in Jest", () =>
+  checkExports("require", ["--no-require-module"]));
 
 test("bundlers get ES modules with the same exports", LONG, () =>
   checkExports("import", ["--conditions=module"]));

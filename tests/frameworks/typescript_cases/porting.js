@@ -5,7 +5,7 @@ import { after, test } from "node:test";
 import { LocalCluster } from "coterie/testing";
 
 import { schedule } from "./schedule.mjs";
-import { collect, eventually, PATIENT } from "./support.js";
+import { eventually, PATIENT } from "./support.js";
 
 const HOUR_MS = 3_600_000;
 
@@ -40,6 +40,6 @@ test("a scheduled time whose run has added nothing still gets its entry", async 
   await schedule(cluster, queue, "report", "0 0 6 1 1 ? 2099", "UTC");
   await cluster.jobs.run("report");
   await eventually(async () => (await queue.entries().next()).value);
-  const entries = await collect(queue.entries());
+  const entries = await Array.fromAsync(queue.entries());
   assert.deepEqual(entries.map(({ value }) => value), [add.mock.calls[0].arguments[0]]);
 });

@@ -34,12 +34,6 @@ export function skipTime(t) {
   return (ms) => (skippedMs += ms);
 }
 
-export async function collect(iterable) {
-  const items = [];
-  for await (const item of iterable) items.push(item);
-  return items;
-}
-
 /** Runs a program and returns its standard output. Throws if it fails. */
 export async function outputOf(program, args, env) {
   return (await promisify(execFile)(program, args, { env })).stdout.trim();

@@ -153,9 +153,7 @@ export class CoterieStore extends Store {
   }
 
   async #ids(): Promise<string[]> {
-    const ids = [];
-    for await (const [id] of this.#sessions()) ids.push(id);
-    return ids;
+    return Array.fromAsync(this.#sessions(), ([id]) => id);
   }
 
   // `touch` does not update the stored `cookie.expires`, so that time can pass in a live session.

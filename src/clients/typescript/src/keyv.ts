@@ -99,7 +99,7 @@ export class KeyvCoterie extends EventEmitter {
     return (await this.getMany(keys)).map(isLive);
   }
 
-  /** Sets the key. As in Keyv, a TTL of 0 means no expiry. A negative TTL removes the key. */
+  /** Sets the key. As in Keyv 5, a TTL of 0 means no expiry. A negative TTL removes the key. */
   async set(key: string, value: unknown, ttlMs?: number): Promise<boolean> {
     if (typeof value !== "string") {
       throw new CoterieError("bad_argument",

@@ -12,7 +12,7 @@ export function brand(type: { prototype: object }, name: string): void {
       if (this !== type) return Function.prototype[Symbol.hasInstance].call(this, value);
       if (typeof value !== "object" || value === null) return false;
       try {
-        return key in Object(Object.getPrototypeOf(value));
+        return key in (Object(Object.getPrototypeOf(value)) as object);
       } catch {
         return false; // A handler can throw any value, even a revoked proxy.
       }

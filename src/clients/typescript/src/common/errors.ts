@@ -1,5 +1,5 @@
 // The errors that the client throws, and the functions that classify them.
-import { inspect, types } from "node:util";
+import { inspect } from "node:util";
 
 import { brand } from "./brand.js";
 
@@ -172,8 +172,8 @@ export async function unless<T>(expected: ErrorCode, call: Promise<T>): Promise<
 /** @internal Returns a string for any thrown value. */
 export function messageOf(error: unknown): string {
   try {
-    // eslint-disable-next-line no-restricted-syntax -- A DOMException is not a native error.
-    const isError = types.isNativeError(error) || error instanceof Error;
+    // eslint-disable-next-line no-restricted-syntax -- An error may only inherit the prototype.
+    const isError = Error.isError(error) || error instanceof Error;
     const value: unknown = isError ? error.message || error.name : error;
     const text = String(value);
     if (typeof value !== "object" || !text.includes("[object ")) return text;

@@ -80,8 +80,7 @@ export class Attachment {
   refusal: CoterieError | undefined;
   readonly #command: Command;
   readonly #child: ChildProcess;
-  readonly #ready: Promise<Ready>;
-  #onReady: (ready: Ready) => void = ignore;
+  readonly #ready = Promise.withResolvers<Ready>();
   #stderr = "";
 
   constructor(command: Command) {
@@ -94,7 +93,6 @@ export class Attachment {
     } catch (error) {
       throw cannotRun(program, error);
     }
-    this.#ready = new Promise((resolve) => (this.#onReady = resolve));
     this.exited = new Promise((resolve) => {
       this.#child.on("error", (error) => { resolve(cannotRun(program, error)); });
       this.#child.on("close", () => { resolve(this.refusal ?? this.#describeExit(program)); });
@@ -108,7 +106,7 @@ export class Attachment {
     // The command reports its own timeout, but first stops the node.
     const limitMs = this.#command.timeoutMs + DETACH_MS;
     try {
-      return await within(Promise.race([this.#ready, failed]), limitMs, signal, priority);
+      return await within(Promise.race([this.#ready.promise, failed]), limitMs, signal, priority);
     } catch (error) {
       void this.detach({ background: true });
       if (!(error instanceof Silence)) throw error;
@@ -137,7 +135,7 @@ export class Attachment {
     createInterface(stdout).on("error", ignore).on("line", (text) => {
       const line = parse(text);
       if (line?.type === "log") this.#command.log(line.level, line.message);
-      if (line?.type === "ready") this.#onReady(line);
+      if (line?.type === "ready") this.#ready.resolve(line);
       if (line?.type === "error") this.refusal = new CoterieError(line.code, line.message);
     });
     stdin.write(this.#command.request);

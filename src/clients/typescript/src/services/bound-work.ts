@@ -1,5 +1,5 @@
 // Ties the application's own work to the instance's passivation and to the closing of the client.
-import { CoterieError, ignore } from "../common/errors.js";
+import { CoterieError } from "../common/errors.js";
 import { awaitWithGrace } from "../common/handlers.js";
 import { Scope } from "../common/waiting.js";
 import type { Transport } from "../transport/transport.js";
@@ -12,8 +12,7 @@ export async function runBound<T>(
   ownGraceMs: number | undefined,
 ): Promise<T> {
   const stop = new Scope();
-  let onEnd = ignore;
-  const ended = new Promise<void>((resolve) => (onEnd = resolve));
+  const { promise: ended, resolve: onEnd } = Promise.withResolvers<void>();
   const abort = (): void => { stop.abort(new CoterieError("closed", "the client is closed")); };
   const close = (graceMs = ownGraceMs): Promise<void> => awaitWithGrace(ended, abort, graceMs);
   workers.add(close);

@@ -59,7 +59,7 @@ class SharedTrust {
   #isVerified = false;
   /** The poller that has served this cache last. */
   #poller: CachePoller | undefined;
-  #onReady: () => void = ignore;
+  readonly #responded = Promise.withResolvers<void>();
 
   constructor(
     transport: Transport,
@@ -73,13 +73,12 @@ class SharedTrust {
     this.#priority = { background };
     this.#lease = new CacheLease(name, maxStalenessMs, this.#evict, fields);
     this.#streak = new FailureStreak(transport.errors);
-    const responded = new Promise<void>((resolve) => (this.#onReady = resolve));
     const close = (): Promise<void> => this.done;
     transport.holds.add(close);
     // The shared poll runs in the background, so this timer keeps the process alive.
     const timer = background ? undefined : setInterval(ignore, 3_600_000);
     const running = this.#run();
-    this.ready = Promise.race([responded, running]);
+    this.ready = Promise.race([this.#responded.promise, running]);
     // Nobody waits for a background cache to be ready, so its first error is reported too.
     (background ? running : this.ready.then(() => running, ignore)).catch((error: unknown) => {
       if (error === this.scope.reason) return;
@@ -100,7 +99,7 @@ class SharedTrust {
   /** Receives invalidations with leases, or else from a stream until a node grants leases. */
   async #receive(): Promise<void> {
     const poller = this.#poller = this.#pollerFor(this.#lease.name);
-    await unless("not_found", poller.serve(this.#lease, this.scope, this.#onReady));
+    await unless("not_found", poller.serve(this.#lease, this.scope, this.#responded.resolve));
     const { fallbacks } = this.#transport;
     await this.#followStream(fallbacks.begin(this.#withoutLeases, () => poller.probe(this.#lease)));
   }
@@ -119,7 +118,7 @@ class SharedTrust {
         }
         if (event.is !== this.#isVerified) this.#evict();
         this.#isVerified = event.is;
-        this.#onReady();
+        this.#responded.resolve();
       }
     } catch (error) {
       if (!until.aborted) throw error;
@@ -142,7 +141,7 @@ class SharedTrust {
         this.scope.throwIfAborted();
         if (isFinal(error)) throw error;
         this.#streak.add(error as CoterieError);
-        this.#onReady();
+        this.#responded.resolve();
         const pauseMs = hasCode(error, "limit") ? LIMIT_PAUSE_MS : RETRY_MS;
         await pause(pauseMs, this.scope, this.#priority);
       }
@@ -181,8 +180,7 @@ export class CacheTrusts {
     if (terms === "local") return localTrust(this.#transport, evict);
     const shared = this.#sharedFor(name, terms);
     shared.caches.add(evict);
-    let onClosed = ignore;
-    const closed = new Promise<void>((resolve) => (onClosed = resolve));
+    const { promise: closed, resolve: onClosed } = Promise.withResolvers<void>();
     const observing = observe(shared.done, { onValue: onClosed, onError: onClosed });
     return {
       ready: shared.ready,

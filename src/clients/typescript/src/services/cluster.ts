@@ -360,9 +360,7 @@ export class Cluster implements AsyncDisposable {
   async instances(application?: string, options: CallOptions = {}): Promise<InstanceInfo[]> {
     rejectUnknown("instances", options, CALL);
     const request = { path: "instances", query: { application } };
-    const items: InstanceInfo[] = [];
-    for await (const item of this.#transport.list<InstanceInfo>(request, options)) items.push(item);
-    return items;
+    return Array.fromAsync(this.#transport.list<InstanceInfo>(request, options));
   }
 
   /** Returns a feed that yields the whole list of `instances`, first and after each change. */

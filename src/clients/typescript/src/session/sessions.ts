@@ -51,10 +51,7 @@ export function resent(request: Request, resentAfter: number | undefined): Reque
 const unclosed = new Set<Session>();
 
 function countPendingOperations(): number {
-  // The type declarations of Node.js 18 omit this function.
-  const resources = (process as unknown as { getActiveResourcesInfo(): string[] })
-    .getActiveResourcesInfo();
-  return resources.filter((kind) => kind !== "Immediate").length;
+  return process.getActiveResourcesInfo().filter((kind) => kind !== "Immediate").length;
 }
 
 /**

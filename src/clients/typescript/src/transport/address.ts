@@ -36,24 +36,18 @@ export class Address {
     return this.#url !== undefined;
   }
 
-  /** Starts to connect, to `ip` if that is given. Throws if a socket's path does not exist. */
-  openSocket(onread: net.OnReadOpts, ip?: string): net.Socket {
+  /** Starts to connect. Throws if a socket's path does not exist. */
+  openSocket(onread: net.OnReadOpts): net.Socket {
     if (!this.#url) return net.connect({ path: socketAt(this.name), onread });
     const isSecure = this.#url.protocol === "https:";
     const host = this.#url.hostname.replace(/^\[|\]$/g, "");
     const port = Number(this.#url.port || (isSecure ? 443 : 80));
-    const options = { host: ip ?? host, port, onread };
+    // localhost often resolves to ::1 first, so try both families even if the default is off.
+    const options = { host, port, onread, autoSelectFamily: host === "localhost" || undefined };
     if (!isSecure) return net.connect(options);
     const secureContext = (this.#secureContext ??= tls.createSecureContext({ ca: this.#ca }));
     const servername = net.isIP(host) ? undefined : host;
     return tls.connect({ ...options, servername, secureContext });
-  }
-
-  /** Returns the IP address to try after `openSocket` has failed, if there is one. */
-  alternativeAfter(error: Error): string | undefined {
-    // Node.js 18 tries only a host's first address, and its `autoSelectFamily` leaks sockets.
-    const triedOnlyIpv6 = "address" in error && error.address === "::1";
-    return triedOnlyIpv6 && this.#url?.hostname === "localhost" ? "127.0.0.1" : undefined;
   }
 }
 
@@ -70,7 +64,7 @@ export function unreachable(address: string, cause: unknown, code = "unavailable
 function urlOf(address: string): URL | undefined {
   const isPath = address !== "" && !/:\/\/|^[^/]*:\d+$/.test(address);
   if (isPath) return undefined;
-  const url = URL.canParse(address) ? new URL(address) : undefined;
+  const url = URL.parse(address);
   if (url && /^https?:$/.test(url.protocol) && url.href === url.origin + url.pathname) return url;
   throw new CoterieError(
     "bad_argument",

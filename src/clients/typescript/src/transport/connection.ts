@@ -69,10 +69,10 @@ export class Connection {
     exchange?.onError(error ?? new Error("the connection was closed"));
   }
 
-  #connect(ip?: string): void {
+  #connect(): void {
     let socket: Socket;
     try {
-      socket = this.#address.openSocket({ buffer: this.#buffer, callback: this.#receive }, ip);
+      socket = this.#address.openSocket({ buffer: this.#buffer, callback: this.#receive });
     } catch (error) {
       this.close(error as Error);
       return;
@@ -87,10 +87,8 @@ export class Connection {
       else this.close();
     });
     socket.on("error", (cause) => {
-      const alternative = this.#exchange && !this.#parser && this.#address.alternativeAfter(cause);
       const isDistrusted = socket instanceof TLSSocket && Boolean(socket.authorizationError);
-      if (alternative) this.#connect(alternative);
-      else if (isDistrusted) this.close(unreachable(this.#address.name, cause, "bad_certificate"));
+      if (isDistrusted) this.close(unreachable(this.#address.name, cause, "bad_certificate"));
       else this.close(cause);
     });
   }

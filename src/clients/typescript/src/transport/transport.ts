@@ -215,8 +215,8 @@ export class Transport {
           // A missing quorum explains more than a later attempt that gets no response.
           reason = hasCode(reason, "no_quorum") && error.code === "indeterminate" ? reason : error;
           // Another node may have a good certificate, or no runner of that name yet.
-          const isOfNode = hasCode(error, "bad_certificate") ||
-            (hasCode(error, "exists") && course.kind === "free");
+          const isOfNode = error.code === "bad_certificate" ||
+            (error.code === "exists" && course.kind === "free");
           if (isOfNode && !course.lasting) (refusing ??= new Set()).add(endpoint);
           if (course.singleAttempt || (error.repeat !== "no" && error.code !== "limit")) {
             this.avoid(endpoint, error);
