@@ -41,12 +41,10 @@ test_packages=(catch2 python3)
 ci_packages=(clang-format flake8 mypy iproute2 iptables openssl curl git procps)
 # The clients' builds need these.
 wheel_packages=(python3-pip python3-setuptools python3-wheel)
-npm_packages=()
-command -v npm >/dev/null || npm_packages+=(nodejs npm)
 jar_packages=(libcaffeine-java libspring-context-java junit5)
 command -v javac >/dev/null || jar_packages+=(default-jdk-headless)
 # Without these some tests are skipped.
-more_test_packages=("${wheel_packages[@]}" "${npm_packages[@]}" "${jar_packages[@]}" buildah checkstyle chromium cmake fish
+more_test_packages=("${wheel_packages[@]}" "${jar_packages[@]}" buildah checkstyle chromium cmake fish
   libfelix-framework-java libh2-java python3-kubernetes python3-yaml zsh libmimalloc-dev libgoogle-perftools-dev mkdocs doxygen
   python3-gevent python3-freezegun python3-gunicorn python3-django python3-pytest python3-venv python3-fastapi python3-uvicorn
   python3-httpx python3-sentry-sdk sudo supervisor golang-go)
@@ -116,6 +114,15 @@ need_packages() { # PACKAGES...
   names=${names// /, }
   [ ${#missing[@]} -le 2 ] || names+=", ..."
   step "installing ${#missing[@]} packages ($names)" apt_install "${missing[@]}"
+}
+
+# Debian's Node.js is too old, so these tools do not install it.
+need_node() {
+  local needed=26 found
+  found=$(node --version 2>/dev/null) || found=missing
+  [[ $found =~ ^v([0-9]+) ]] && ((BASH_REMATCH[1] >= needed)) && command -v npm >/dev/null && return
+  printf '%s: Node.js %s or later and npm must be on the PATH (node is %s): install them from https://nodejs.org\n' "${0##*/}" $needed "$found" >&2
+  return 1
 }
 
 # Debian 12 has promtool only in the package of the Prometheus server, whose installation would enable and start that server.

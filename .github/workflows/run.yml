@@ -1,4 +1,5 @@
-# Runs one command in Debian 12. The other workflows call this one, and the scripts in tools install what they need.
+# Runs one command in Debian 12. The other workflows call this one, and the scripts in tools install what they need
+# except Node.js.
 name: Run a command
 
 on:
@@ -21,6 +22,10 @@ jobs:
           fetch-depth: 0 # The linters and the compatibility tests need the history.
           persist-credentials: false
       - run: git config --global --add safe.directory "$PWD"
+      - run: apt-get update -q && apt-get install -q -y libatomic1 # Node.js needs it.
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26
       - uses: actions/cache@v4
         with:
           path: ~/.cache/ccache

@@ -5,13 +5,16 @@ import json
 import os
 import pathlib
 import re
-import shutil
 import subprocess
+import sys
 
 from inspection_mock import STATUS, TOKEN, mock_api
 from nodes import TIMEOUT, check, finish, same, skip
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "tests/clients"))
+
+from client_builds import missing_node  # noqa: E402
 
 
 def sentences(api: mock_api) -> None:
@@ -30,8 +33,8 @@ def sentences(api: mock_api) -> None:
     api.serve("/v1/events", stream.encode() + b"The stream ends with an error.\n")
     lines = api.run("events")[1].splitlines()
     same("an event is a sentence, with its detail and kind", lines[:2], ["03:00:00  {id} failed (no probe) [member.failed]", "03:00:00  a 1, b 2 [new.kind]"])
-    if not shutil.which("node"):
-        return skip("events prints the dashboard's sentences", "Node.js is not installed")
+    if why := missing_node():
+        return skip("events prints the dashboard's sentences", why)
     table = re.search(r"^const tell = \{.*?^\};", (ROOT / "src/render/page/overview/events.js").read_text(), re.M | re.S)[0]
     script = ("const name = x => x, number = name, href = name, h = (tag, attributes, ...content) => content;" + table +
               f"for (const e of {json.dumps(events)}) console.log(`03:00:00  ${{[tell[e.kind](e)].flat(9).join('')}} [${{e.kind}}]`);")

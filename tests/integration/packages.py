@@ -22,6 +22,9 @@ from xml.etree import ElementTree
 from installed import BUILD, SOURCE, clean_root, must, run
 from nodes import COTERIE, check, finish, same, skip, workspace
 
+sys.path.append(str(SOURCE / "tests/clients"))
+from client_builds import missing_node  # noqa: E402
+
 PROGRAMS = pathlib.Path(__file__).resolve().with_name("package_users")
 VERSION = must(COTERIE, "--version").split()[1]
 CLI = f"coterie-{VERSION}-linux-{os.uname().machine}"
@@ -33,7 +36,7 @@ JARS = {f"coterie-{name}-{VERSION}": main_class for name, main_class in (
 NPM_BIN = f"coterie-bin-linux-{'x64' if os.uname().machine == 'x86_64' else 'arm64'}-{VERSION}.tgz"
 JAR_BIN = f"coterie-bin-linux-{os.uname().machine}-{VERSION}"
 PORTABLE = shutil.which("micromamba") is not None
-PNPM = "pnpm@10.34.10"
+PNPM = "pnpm@12.31.0"
 ENVIRONMENT = {"PATH": "/home/user/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/home/user", "LC_ALL": "C.UTF-8"}
 
 
@@ -213,8 +216,12 @@ def check_python(folder, packages):
 def check_npm(folder, packages):
     exports = json.loads((SOURCE / "src/clients/typescript/package.json").read_text())["exports"]
     check_contains(packages / NPM, *re.findall(r'"\.(/dist/[^"]+)"', json.dumps(exports)))
-    root = machine(folder / "npm", packages, "nodejs", "npm")
-    # npm may have upgraded itself, in which case dpkg does not know all of its files.
+    root = machine(folder / "npm", packages)
+    # Debian's Node.js is too old, so the root gets the one on the PATH with its libraries.
+    node = must("node", "--print", "process.execPath").strip()
+    shutil.copy(node, root.path / "usr/bin/node")
+    for name, library in re.findall(r"(\S+) => (/\S+)", must("ldd", node)):
+        shutil.copy(library, root.path / f"usr/lib/{os.uname().machine}-linux-gnu" / name)
     npm = pathlib.Path(shutil.which("npm")).resolve()
     shutil.copytree(npm.parents[1], root.path / "opt/npm")
     root.prints("Node.js passes its first test in three commands", f"npm() {{ node /opt/npm/bin/{npm.name} \"$@\" >&2; }}; npm init --yes; "
@@ -255,6 +262,9 @@ def main():
     if os.geteuid() != 0 or not shutil.which("dpkg-query") or run("unshare", "--mount", "--net", "--pid", "--fork", "true")[0] != 0:
         print("a clean root needs Debian, root and namespaces")
         sys.exit(77)
+    if why := missing_node():
+        print(why)
+        sys.exit(77)
     os.umask(0o022)
     with workspace("coterie-packages-") as name:
         folder = pathlib.Path(name)
@@ -267,7 +277,8 @@ def main():
         check_publishable(folder, packages)
         check_links(packages)
         check_tarball(folder, packages)
-        for check_client, runtime in ((check_python, "python3-venv"), (check_npm, "nodejs"), (check_java, "libspring-context-java")):
+        check_npm(folder, packages)
+        for check_client, runtime in ((check_python, "python3-venv"), (check_java, "libspring-context-java")):
             if run("dpkg-query", "-W", "-f=${db:Status-Status}", runtime) == (0, "installed"):
                 check_client(folder, packages)
             else:

@@ -19,6 +19,9 @@ from pathlib import Path
 from installed import SOURCE, must, run
 from nodes import COTERIE, alive, check, eventually, finish, same, skip
 
+sys.path.append(str(SOURCE / "tests/clients"))
+from client_builds import missing_node  # noqa: E402
+
 JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
 PYTHON = "/usr/bin/python3"
 LIBRARY_SIZE = 4 << 20
@@ -84,6 +87,8 @@ def check_python(folder: Path) -> None:
 
 
 def check_npm(folder: Path) -> None:
+    if why := missing_node():
+        return skip("check_npm", why)
     wrap("npm", folder)
     (folder / "package.json").write_text("{}")
     must("npm", "install", "--offline", "--no-audit", "--ignore-scripts", *folder.glob("*.tgz"), cwd=folder)
@@ -140,7 +145,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory(prefix="coterie-program-") as name:
         os.environ.update(XDG_CACHE_HOME=f"{name}/cache", LC_ALL="C.UTF-8")
         os.environ.pop("COTERIE_BIN", None)
-        for test, is_possible in ((check_python, has_wheel), (check_npm, shutil.which("npm")), (check_java, shutil.which("javac"))):
+        for test, is_possible in ((check_python, has_wheel), (check_npm, True), (check_java, shutil.which("javac"))):
             if is_possible:
                 test(Path(tempfile.mkdtemp(dir=name)))
             else:
