@@ -41,6 +41,8 @@ await test("every form of an add or append has an idempotencyKey", async () => {
   assert.equal(await queue.add({ message: "m", ...options }), id);
   assert.deepEqual(await queue.addIfAbsent("m", options), { id, duplicate: true });
   const enqueue = [{ queue: queue.name, message: "m", ...options }];
+  await assert.rejects(cluster.values.transact({ enqueue }), { code: "exists", id });
+  enqueue[0].skipIfDuplicate = true;
   assert.deepEqual((await cluster.values.transact({ enqueue })).enqueued, [id]);
   const delivered = await new Promise((resolve) => queue.work(async (entry) => {
     resolve([entry, await queue.entry(id)]);
