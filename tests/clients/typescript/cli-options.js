@@ -11,7 +11,7 @@ const METHODS = {
   "lock": "Cluster.lock Locks.info",
   "lead": "Election.campaign",
   "job add": "Jobs.put",
-  "job": "Jobs.get Jobs.history Jobs.output",
+  "job": "Jobs.get Jobs.history Jobs.output Jobs.cancel",
   "queue add": "Queue.add",
   "queue work": "Queue.work",
   "queue set": "Queue.configure Queue.setControls",
@@ -33,6 +33,7 @@ const RENAMED = {
   "misfire": "onMisfire", "overlap": "onOverlap", "job add --tag": "tags", "job log --run": "fence",
   "ask --of": "node", "kv txn --ttl": "then", "kv txn --put": "then", "kv txn --add": "then",
   "kv txn --remove": "then", "kv txn --remove-prefix": "then", "kv txn --result": "complete",
+  "kv txn --skip-if-duplicate": "enqueue",
 };
 
 /** The commands and options that have no option as their counterpart, by reason. */
