@@ -2,8 +2,11 @@
 #include "services/jobs/jobs.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include <fmt/format.h>
+
+#include "services/jobs/due.hpp"
 
 namespace coterie::machine {
 
@@ -200,6 +203,15 @@ void job_table::replace(turn& t, map::iterator it, const schedule_job& c, const 
     const bool keeps_next = t.level >= level_with::kept_next_times && job.config.when == c.config.when &&
                             std::holds_alternative<calendar::interval_schedule>(c.config.when) &&
                             (!c.next || job.next <= c.next);
+    // prepare() skips the old time of a moved job, unless an earlier update has already made that an owed run.
+    if (t.level >= level_with::late_jobs && is_one_time(job.config) && job.config.when != c.config.when && c.next &&
+        !who.runnable(job.config.runner))
+      for (auto& run : std::exchange(job.owed, {})) {
+        if (run.attempt == 0 && !run.by_hand && run.scheduled + delay_of(job) + short_wait < t.stamp)
+          pass_over(t, job, std::move(run), "the job has another time");
+        else
+          job.owed.push_back(std::move(run));
+      }
     set_config(job, c.config);
     // The last time of the old version is none of the new one's.
     job.claimed.assign(t.level >= level_with::job_claims ? 1 : 0, {});

@@ -70,6 +70,8 @@ TEST_CASE("a one-time job that has long waited for its runner runs only at the t
   add.job.config.when = calendar::once_schedule{w.now().wall + 1s};
   expect<wire::job_added>(w.ask(0, add));
   w.run(70s);
+  add.job.config.retries = GENERATE(0, 1);  // An update that keeps the time turns it into an owed run.
+  expect<wire::job_added>(w.ask(0, add));
   add.job.config.when = calendar::once_schedule{w.now().wall + 10s};
   expect<wire::job_added>(w.ask(0, add));
   const auto runner = w.runner();
