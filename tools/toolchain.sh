@@ -60,7 +60,7 @@ system_has_toolchain() { # OPTIONS OF meson setup...
 debian_compiler=/usr/bin/g++
 
 has_debian_compiler() { # BUILD_DIRECTORY
-  grep -qF "\"version\": \"$($debian_compiler -dumpfullversion)\"" "$1/meson-info/intro-compilers.json"
+  [[ $(readelf -p .comment "$1/src/libcoterie_base.a") == *") $($debian_compiler -dumpfullversion)"* ]]
 }
 
 build_for_debian() { # Builds the installed files in build/debian.
