@@ -63,8 +63,9 @@ has_debian_compiler() { # BUILD_DIRECTORY
   [[ $(readelf -p .comment "$1/src/libcoterie_base.a") == *") $($debian_compiler -dumpfullversion)"* ]]
 }
 
-build_for_debian() { # Builds the installed files in build/debian.
-  CXX="$(command -v ccache) $debian_compiler" configure "$build/debian" "${release_options[@]}" -Dtests=disabled -Dmerged=true &&
+build_for_debian() { # OPTIMIZATION: builds the installed files in build/debian
+  CXX="$(command -v ccache) $debian_compiler" configure "$build/debian" -Dbuildtype=release "-Doptimization=$1" "-Dwerror=$werror" \
+    -Dtests=disabled -Dmerged=true &&
     compile "$build/debian" "for Debian" installed
 }
 
