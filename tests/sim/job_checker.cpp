@@ -320,7 +320,8 @@ void job_checker::fired(const machine::job_run_record& r, const committed_log::i
   if (r.what) return judge_record(a, r, item);
   judge_claim(a, r, item);
   a.claimed = world_.now();
-  a.claimed_time = r.scheduled;
+  // A time that is still ahead was due before the log's time was set back, so it is older than all that are due now.
+  a.claimed_time = r.scheduled > r.claimed + log_.state().max().claim_ahead ? time::min() : r.scheduled;
   a.running.insert(r.fence);
 }
 

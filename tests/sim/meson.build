@@ -179,6 +179,8 @@ test('sim_deposed_sender', sim, args: [pinned, '--values', '--comparisons', '--s
 # Two nodes transfer their vote at stops, passivations and requests.
 test('sim_pairs', sim, args: ['--pairs', '--reloads', '--seeds', '10', '--repeat-every', '10', '--marks', files('pair_marks.txt')],
   suite: 'sim', timeout: 300)
+# The runs that a job owes from before the time was set back delay those of other jobs.
+test('sim_pairs_time_goes_back', sim, args: ['--pairs', '--reloads', '--seed', '95000321', '--once'], suite: 'sim')
 # Seeds above 1,000 add queue controls and a pipeline of transactions.
 test('sim_controls', sim, args: ['--queues', '--first', '1001', '--seeds', '7', '--repeat-every', '7', '--marks', files('control_marks.txt')],
   suite: ['sim', 'quick'], timeout: 300)
