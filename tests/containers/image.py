@@ -12,10 +12,10 @@ import shlex
 import signal
 import subprocess
 
-from installed import BUILD, clean_root, must
+from installed import DEBIAN_BUILD, clean_root, must
 from nodes import eventually
 
-PROGRAM = BUILD / "tools/coterie/coterie"
+PROGRAM = DEBIAN_BUILD / "tools/coterie/coterie"
 PACKAGING = pathlib.Path(__file__).resolve().parents[2] / "tools/packaging"
 
 

@@ -25,7 +25,8 @@ from certificates import authority
 from nodes import CLI_TIMEOUT, COTERIE, TIMEOUT, check, eventually, finish, skip, workspace
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
-BUILD = pathlib.Path(os.environ.get("COTERIE_DEBIAN_BUILD") or pathlib.Path(COTERIE).resolve().parents[2])
+BUILD = pathlib.Path(COTERIE).resolve().parents[2]
+DEBIAN_BUILD = pathlib.Path(os.environ.get("COTERIE_DEBIAN_BUILD", BUILD))
 PROGRAM = re.search(r"```cpp\n(.*?)```", (SOURCE / "docs/reference/cpp.md").read_text(), re.S)[1]
 MAJOR = subprocess.check_output([SOURCE / "tools/version"], text=True).split(".")[0]
 PACKAGES = ["coterie", "libcoterie-dev", f"libcoterie{MAJOR}"]
@@ -119,7 +120,8 @@ class clean_root:
 
 def make_packages(folder):
     fast = {**os.environ, "DPKG_DEB_COMPRESSOR_TYPE": "gzip", "DPKG_DEB_COMPRESSOR_LEVEL": "1"}
-    status, out = run(SOURCE / "tools/package", "--built", BUILD, "--only", "deb", "--url", "https://example.org/coterie", folder, env=fast)
+    status, out = run(SOURCE / "tools/package", "--built", DEBIAN_BUILD, "--only", "deb", "--url", "https://example.org/coterie", folder,
+                      env=fast)
     check("tools/package", status == 0, out)
     packages = sorted(folder.glob("*.deb"))
     check("three packages", [p.name.split("_")[0] for p in packages] == PACKAGES, packages)
@@ -321,7 +323,7 @@ def pages(root):
 
 def installed_by_meson(root):
     """To /usr/local, and to a home."""
-    must("meson", "install", "-C", BUILD, "--no-rebuild", "--quiet", "--destdir", root.path / "tree")
+    must("meson", "install", "-C", DEBIAN_BUILD, "--no-rebuild", "--quiet", "--destdir", root.path / "tree")
     prefix = next(p.parent.parent for p in (root.path / "tree").rglob("bin/coterie"))
     shutil.copytree(prefix, root.path / "usr/local", symlinks=True, dirs_exist_ok=True)
     status, out = root.run("coterie", "--version")
@@ -404,7 +406,7 @@ def main():
         status, out = root.run("coterie", "--version")
         check("the command runs", status == 0 and out.startswith("coterie "), out)
         files = [root.path / "usr/bin/coterie", *root.path.glob("usr/lib/*/libcoterie.so.*.*")]
-        told = [f.name for f in files if any(bytes(place) + b"/" in f.read_bytes() for place in (SOURCE, BUILD))]
+        told = [f.name for f in files if any(bytes(place) + b"/" in f.read_bytes() for place in (SOURCE, DEBIAN_BUILD))]
         check("programs don't tell where they were built", len(files) == 2 and not told, told)
         pages(root)
         host_programs(root)

@@ -19,7 +19,7 @@ import tarfile
 import zipfile
 from xml.etree import ElementTree
 
-from installed import BUILD, SOURCE, clean_root, must, run
+from installed import DEBIAN_BUILD, SOURCE, clean_root, must, run
 from nodes import COTERIE, check, finish, same, skip, workspace
 
 sys.path.append(str(SOURCE / "tests/clients"))
@@ -113,7 +113,7 @@ def check_tarball(folder, packages):
                 "coterie bench cache --entries 100 --threads 1 --rounds 1 --lasts 1ms >out 2>errors; cat errors; grep -o 'allocator of libc' out",
                 "allocator of libc")
     check("its help is that of this build, whose CLI11 can be older",
-          (root.home / "moved here/share/man/man1/coterie.1").read_text() == (BUILD / "tools/packaging/coterie.1").read_text())
+          (root.home / "moved here/share/man/man1/coterie.1").read_text() == (DEBIAN_BUILD / "tools/packaging/coterie.1").read_text())
     root.prints("it needs only the system's glibc",
                 "ldd 'moved here/bin/coterie' | grep '=>' | grep -vE 'moved here|lib(c|m|dl|rt|pthread)[.]so' || true", "")
     bundled = (root.home / "moved here/share/doc/coterie/bundled-packages.txt").read_text()
@@ -270,7 +270,7 @@ def main():
         folder = pathlib.Path(name)
         packages = pathlib.Path(sys.argv[1]).resolve() if sys.argv[1:] else folder / "packages"
         if not sys.argv[1:]:
-            must(SOURCE / "tools/package", *([] if PORTABLE else ["--built", BUILD]), "--url", "https://example.org/coterie",
+            must(SOURCE / "tools/package", *([] if PORTABLE else ["--built", DEBIAN_BUILD]), "--url", "https://example.org/coterie",
                  "--only", "tarball,python,npm,java,python-bin,npm-bin,java-bin", packages, seconds=5400)
         check_usage_errors(folder)
         check_checksums(packages)
