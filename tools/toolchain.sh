@@ -64,8 +64,8 @@ has_debian_compiler() { # BUILD_DIRECTORY
 }
 
 build_for_debian() { # OPTIMIZATION: builds the installed files in build/debian
-  CXX="$(command -v ccache) $debian_compiler" configure "$build/debian" -Dbuildtype=release "-Doptimization=$1" "-Dwerror=$werror" \
-    -Dtests=disabled -Dmerged=true &&
+  local options=("${release_options[@]/optimization=2/optimization=$1}" -Dtests=disabled -Dmerged=true)
+  CXX="$(command -v ccache) $debian_compiler" configure "$build/debian" "${options[@]}" &&
     compile "$build/debian" "for Debian" installed
 }
 
