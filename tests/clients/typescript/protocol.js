@@ -191,8 +191,10 @@ await test("a cursor's gap is reported before the cursor moves", async (use) => 
     "GET journals": (call) => call.query.watch || call.reply({ items: [{ id: 6 }], next: null }),
   });
   const journal = (await node.connect({ instance: "i" })).journal("j");
-  const careless = await journal.process("c", assert.fail, { onError() {} });
-  await assert.rejects(careless.done, { code: "retention_gap" });
+  const error = new Error("the rebuild has failed");
+  const onGap = () => Promise.reject(error);
+  const failing = await journal.process("c", assert.fail, { onGap, onError() {} });
+  await assert.rejects(failing.done, error);
   const events = [];
   await journal.process("c", (batch) => events.push(batch), { onGap: (gap) => events.push(gap) });
   await eventually(() => position === 6);

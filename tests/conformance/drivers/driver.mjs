@@ -123,6 +123,22 @@ function indexOf(r) {
   };
 }
 
+async function processJournal(c, r) {
+  const announceGap = ({ first, last }) => announce(r.id, {}, { gap: [first, last] });
+  const options = { limit: r.limit, onGap: r.on_gap ? announceGap : undefined };
+  const handle = handler(r, (entries) => ({ messages: messages(entries) }));
+  return keepWorker(r, await c.journal(r.name).process(r.consumer, handle, options));
+}
+
+async function appendAll(c, r) {
+  try {
+    return await c.journal(r.name).appendAll(r.messages, { idempotencyKey: r.key });
+  } catch (error) {
+    if (error.code !== "exists") throw error;
+    return { duplicate_of: error.id, ids: error.ids };
+  }
+}
+
 async function increment(c, r) {
   const then = [{ op: "add", key: r.key }];
   return (await c.values.transact({ then }, { guard: objects.get(r.guard) })).result;
@@ -382,12 +398,12 @@ const OPERATIONS = {
   await_stop: (item) => aborted(item.signal),
   finish: (item, r) => item.finish(r),
 
-  append: (c, r) => c.journal(r.name).append(r.message),
+  append: (c, r) => c.journal(r.name).append(r.message, { idempotencyKey: r.key }),
+  append_all: appendAll,
   read: async (c, r) => messages((await c.journal(r.name).read({ after: r.after })).items),
   follow: (c, r) => forward(r, c.journal(r.name).follow({ after: r.after }),
     ({ entry, first, last }) => (entry ? entry.message : [first, last])),
-  process: async (c, r) => keepWorker(r, await c.journal(r.name).process(
-    r.consumer, handler(r, (entries) => ({ messages: messages(entries) })), { limit: r.limit })),
+  process: processJournal,
   peek: async (c, r) => messages(await c.journal(r.name).peek(r.consumer)),
   count: (c, r) => c.journal(r.name).count(r.consumer),
   reset: (c, r) => c.journal(r.name).reset(r.consumer),

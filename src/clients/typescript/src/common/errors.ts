@@ -29,6 +29,7 @@ interface Details {
   revision?: number;
   position?: number;
   id?: number;
+  ids?: number[];
   retryAfterMs?: number | undefined;
   cause?: unknown;
 }
@@ -57,10 +58,15 @@ export class CoterieError extends Error {
   /** The position of the error in an invalid cron expression. It is set if `code` is "bad_cron". */
   declare readonly position?: number;
   /**
-   * The id of the earlier queue entry that has an idempotency key. It is set if a transaction fails
-   * with the code "exists".
+   * The id of the first entry that is already stored under an idempotency key. It is set if a
+   * transaction or a journal append fails with the code "exists".
    */
   declare readonly id?: number;
+  /**
+   * The ids of all journal entries that are already stored under an idempotency key. It is set if
+   * an append fails with the code "exists", because it has another number of entries.
+   */
+  declare readonly ids?: number[];
   /**
    * How long to wait before retrying. It is set if `code` is "limit" and the condition is
    * temporary.
@@ -98,9 +104,9 @@ export interface Problem extends Details {
 
 /** @internal */
 export function errorOf(problem: Problem, retryAfterMs?: number): CoterieError {
-  const { code, title, detail, repeat, status, remedy, key, revision, position, id } = problem;
+  const { code, title, detail, repeat, status, remedy, key, revision, position, id, ids } = problem;
   if (problem.retryAfter !== undefined) retryAfterMs ??= 1_000 * problem.retryAfter;
-  const details = { repeat, status, remedy, key, revision, position, id, retryAfterMs };
+  const details = { repeat, status, remedy, key, revision, position, id, ids, retryAfterMs };
   return new CoterieError(code, detail || title, details);
 }
 

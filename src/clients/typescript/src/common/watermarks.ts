@@ -16,4 +16,8 @@ export class Watermarks {
     if (marks.size > MAX_KEYS) marks.delete(oldest);
     return highest;
   }
+
+  forget(client: object, key: string): void {
+    this.#clients.get(client)?.delete(key);
+  }
 }

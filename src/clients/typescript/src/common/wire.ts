@@ -14,7 +14,7 @@ const MAX_CACHED_KEYS = 1_000;
 export interface Request {
   /** Doing it twice does no harm, so it is retried after a lost answer. */
   isIdempotent?: true;
-  /** The library generated all idempotency keys of this queue add. */
+  /** The library generated all idempotency keys of this queue add or journal append. */
   hasAutomaticKey?: boolean;
   /** How long the node is expected to delay its response. It implies `hasOwnConnection`. */
   waitMs?: number;

@@ -1,7 +1,5 @@
 // The replicated journal cursor of a named instance, and the loop that processes entries with it.
-import {
-  CoterieError, hasCode, ignore, indeterminate, messageOf, unless,
-} from "../common/errors.js";
+import { CoterieError, hasCode, ignore, indeterminate, unless } from "../common/errors.js";
 import { turnToStart } from "../common/handlers.js";
 import {
   backoffMs, onAbort, pause, Scope, Silence, within, type CallLimits,
@@ -12,9 +10,9 @@ import type { Report, WorkLoop } from "../common/work-loop.js";
 import type { Feed } from "../transport/feed.js";
 import type { Transport } from "../transport/transport.js";
 import { ESSENTIAL, type Session } from "../session/session.js";
-import type { JournalEntry, JournalEvent, JournalPage, Position } from "./journal-types.js";
+import type { Gap, JournalEntry, JournalEvent, JournalPage, Position } from "./journal-types.js";
 import { lostWork } from "./session-worker.js";
-import { Fatal, perform, type Trade } from "./shift.js";
+import { perform, type Trade } from "./shift.js";
 
 const RETRY_PAUSE_MS = 1_000;
 /** An idle consumer takes its cursor this often, so that the cursor does not expire as unused. */
@@ -159,7 +157,8 @@ export class Cursor {
   }
 }
 
-type BatchTrade = Trade<{ entries: JournalEntry[] }>;
+/** A consumer receives either a batch or a gap. `isPassed` says that the cursor has moved. */
+export type BatchTrade = Trade<{ entries: JournalEntry[] } | (Gap & { isPassed?: true })>;
 
 /** Holds the cursor for one batch at a time, so processes that share a name can take turns. */
 export class CursorWorker implements WorkLoop {
@@ -194,7 +193,7 @@ export class CursorWorker implements WorkLoop {
       }
     } catch (error) {
       if (hasCode(error, "internal_error")) throw error;
-      if (session.ended.aborted && !(error instanceof Fatal)) throw lostWork(session);
+      if (session.ended.aborted) throw lostWork(session);
       if (error !== signal.reason) throw error;
     } finally {
       listening.remove();
@@ -217,25 +216,17 @@ export class CursorWorker implements WorkLoop {
     const { session: { transport }, journal: { name } } = this.#cursor;
     const page = await pageAfter(transport, name, { after: position, limit: this.#limit }, options);
     if (page.gap) ({ trimmed } = await this.#cursor.read(options));
-    this.#pauseMs = 0;
-    if (trimmed > position) {
-      try {
-        await this.#trade.onGap?.({ first: position + 1, last: trimmed });
-      } catch (cause) {
-        throw new Fatal(messageOf(cause), { cause });
-      }
-      return trimmed;
-    }
-    if (page.next === null) this.#pauseMs = undefined;
-    const last = page.items.at(-1)?.id;
+    const gap = trimmed > position ? { first: position + 1, last: trimmed } : undefined;
+    this.#pauseMs = !gap && page.next === null ? undefined : 0;
+    const last = gap?.last ?? page.items.at(-1)?.id;
     if (last === undefined) return position;
     await turnToStart();
     if (!this.#cursor.session.isValid() || signal.aborted) return position;
     this.#stop = new Scope();
-    const batch = { entries: page.items };
-    const result = await perform(transport, this.#trade, batch, this.#stop, this.#report);
+    const work = gap ?? { entries: page.items };
+    const result = await perform(transport, this.#trade, work, this.#stop, this.#report);
     this.#stop = undefined;
-    if (result.what === "done") return last;
+    if (result.what === "done") return result.upto ?? last;
     this.#pauseMs = result.pauseMs ?? RETRY_PAUSE_MS;
     return result.upto ?? position;
   }

@@ -1,16 +1,20 @@
 // Keeps a local index up to date from a journal. The node decides when it must be rebuilt.
 import { inCurrentContext } from "../common/context.js";
-import { CoterieError, isOutage, messageOf } from "../common/errors.js";
+import { CoterieError, ignore, isOutage, messageOf } from "../common/errors.js";
 import { turnToStart } from "../common/handlers.js";
 import { CALL, rejectUnknown } from "../common/options.js";
 import type { CallOptions } from "../common/types.js";
-import { Condition, now, Scope } from "../common/waiting.js";
+import { Condition, now, pause, Scope, type Signal } from "../common/waiting.js";
 import { preferQuorum } from "../transport/quorum.js";
 import type { Transport } from "../transport/transport.js";
-import type { JournalEntry } from "./journal-types.js";
+import type { JournalEntry, JournalPage } from "./journal-types.js";
 
 /** This bounds the time that a frozen node can cost. */
 const POLL_MS = 5_000;
+/** An idle feed stays current for this long after the response to its poll was due. */
+const LATE_MS = 500;
+/** The interval of the checks while a method of the index blocks, or the feed backs off. */
+const CHECK_MS = 1_000;
 const MIN_BACKOFF_MS = 1_000;
 const MAX_BACKOFF_MS = 60_000;
 
@@ -50,10 +54,14 @@ export interface IndexFeedOptions {
 }
 
 export interface IndexProgress {
+  /**
+   * The state is `current` only while no entry is known to wait. It changes to `catching_up` before
+   * `add` is called, and when no node has responded for five seconds.
+   */
   state: "rebuilding" | "catching_up" | "current" | "retrying" | "stopped";
   /** The id of the last indexed entry. */
   position: number;
-  /** The number of entries that followed it at the latest read. */
+  /** The number of entries that wait for the index, even while one of its methods is blocked. */
   behind: number;
   /** Describes the latest failure until the feed has recovered. */
   error: string | null;
@@ -71,6 +79,26 @@ function failure(message: string, cause?: unknown): CoterieError {
   return new CoterieError("index_failed", message, { cause });
 }
 
+/** Calls `check` in the background, about once a second, until `activity` has settled. */
+async function checkDuring<T>(
+  activity: Promise<T>,
+  check: (signal: Signal) => Promise<unknown>,
+): Promise<T> {
+  const settled = new Scope();
+  const repeat = async (): Promise<never> => {
+    for (;;) {
+      await pause(CHECK_MS, settled, { background: true });
+      await check(settled).catch(ignore);
+    }
+  };
+  repeat().catch(ignore);
+  try {
+    return await activity;
+  } finally {
+    settled.abort();
+  }
+}
+
 /** Passes a journal's entries to an index in the background, until it or its client closes. */
 export class IndexFeed implements AsyncDisposable {
   readonly #transport: Transport;
@@ -81,6 +109,8 @@ export class IndexFeed implements AsyncDisposable {
   readonly #stop = new Scope();
   readonly #done: Promise<void>;
   #progress: IndexProgress = { state: "catching_up", position: 0, behind: 0, error: null };
+  /** When a node last reported how many entries the index lacks. */
+  #countedAt = -Infinity;
   /** It is undefined while there is no index. */
   #position: number | undefined;
   /** Whether only the index knows its position. */
@@ -118,7 +148,9 @@ export class IndexFeed implements AsyncDisposable {
 
   /** Returns the feed's status, without contacting a node. */
   progress(): IndexProgress {
-    return { ...this.#progress };
+    const { state } = this.#progress;
+    const isOutdated = state === "current" && now() > this.#countedAt + POLL_MS + LATE_MS;
+    return { ...this.#progress, state: isOutdated ? "catching_up" : state };
   }
 
   /** Requests a rebuild and returns at once. A running method of the index finishes first. */
@@ -195,10 +227,36 @@ export class IndexFeed implements AsyncDisposable {
         this.#show({ state: "retrying", error: messageOf(error) });
         this.#transport.errors.report(error);
         backoffMs = Math.min(Math.max(2 * backoffMs, MIN_BACKOFF_MS), MAX_BACKOFF_MS);
-        const seen = this.#requested;
-        await this.#changed.until(() => isStopping() || this.#requested > seen, backoffMs);
+        await this.#backOff(backoffMs);
       }
     }
+  }
+
+  /** The backoff ends early if the node regains a quorum, because the index may have needed one. */
+  async #backOff(ms: number): Promise<void> {
+    const [{ addresses }, seen] = [this.#transport, this.#requested];
+    let [lackedQuorum, hasRegainedQuorum] = [false, false];
+    const isOver = (): boolean => this.#stop.aborted || this.#requested > seen || hasRegainedQuorum;
+    const checkQuorum = async (): Promise<void> => {
+      if ((await addresses.check(addresses.preferred))?.quorum) hasRegainedQuorum = lackedQuorum;
+      else lackedQuorum = true;
+      this.#changed.notify();
+    };
+    void checkQuorum();
+    await checkDuring(this.#changed.until(isOver, ms),
+      (signal) => Promise.all([checkQuorum(), this.#countBacklog(signal)]));
+  }
+
+  async #countBacklog(signal: Signal, after = this.#progress.position): Promise<void> {
+    const query = { after, limit: 1 };
+    const { items, behind, gap } = await this.#transport.json<JournalPage & { behind: number }>(
+      { method: "GET", path: "journals", name: this.#journal, query, returns: ["items"] },
+      { signal, background: true, singleAttempt: true },
+    );
+    signal.throwIfAborted();
+    // After a gap, the index also lacks entries that the count omits.
+    this.#countedAt = gap ? -Infinity : now();
+    this.#show({ behind: items.length + behind });
   }
 
   async #step(): Promise<void> {
@@ -211,9 +269,11 @@ export class IndexFeed implements AsyncDisposable {
     const requested = this.#requested;
     const step = await this.#nextStep(requested > this.#served ? undefined : this.#position);
     if (!step) return;
+    this.#countedAt = now();
     await turnToStart();
     if (this.#stop.aborted) return;
-    const { items, after, behind, rebuild } = step;
+    const { items, after, rebuild } = step;
+    let { behind } = step;
     if (rebuild) {
       if (this.#wasRebuilt && requested === this.#served) {
         throw failure("the rebuilt index already has a gap: store the position that rebuild " +
@@ -226,6 +286,8 @@ export class IndexFeed implements AsyncDisposable {
     if (items.length > 0) {
       this.#show({ state: "catching_up", behind: items.length + behind });
       await this.#invoke("add", () => this.#index.add(items));
+      // More entries may have arrived during the call.
+      behind = Math.max(behind, this.#progress.behind - items.length);
     }
     [this.#position, this.#isVerified, this.#wasRebuilt] = [after, true, false];
     this.#history = step.history;
@@ -238,24 +300,28 @@ export class IndexFeed implements AsyncDisposable {
     this.#isVerified = false;
     this.#show({ state: "rebuilding", position: 0, behind: 0 });
     const { signal } = this.#stop;
-    await this.#invoke("rebuild", () => this.#index.rebuild({ position, gap, signal }));
+    await this.#invoke("rebuild", () => this.#index.rebuild({ position, gap, signal }), position);
     if (signal.aborted) return;
     this.#position = await this.#storedPosition() || oldest;
     this.#wasRebuilt = true;
   }
 
-  #storedPosition(): Promise<number> {
-    return this.#invoke("position", async () => {
+  async #storedPosition(): Promise<number> {
+    const stored = await this.#invoke("position", async () => {
       const position = await this.#index.position();
       if (Number.isSafeInteger(position) && position >= 0) return position;
       throw new TypeError(`it returned ${position} instead of an id or 0`);
     });
+    this.#show({ position: stored });
+    return stored;
   }
 
-  async #invoke<T>(name: string, method: () => T): Promise<Awaited<T>> {
+  /** While the method runs, `behind` counts the entries after `after`, or else after the index. */
+  async #invoke<T>(name: string, method: () => T, after?: number): Promise<Awaited<T>> {
     try {
       const handler = { source: { journal: this.#journal }, stop: this.#stop };
-      return await this.#transport.handlers.run(handler, method);
+      const call = this.#transport.handlers.run(handler, method);
+      return await checkDuring(call, (signal) => this.#countBacklog(signal, after));
     } catch (cause) {
       this.#mustAsk = true;
       throw failure(`the index's method ${name} failed: ${messageOf(cause)}`, cause);
@@ -275,7 +341,9 @@ export class IndexFeed implements AsyncDisposable {
         return await transport.json<Step>(request, { signal });
       }
       const { result } = await preferQuorum(transport, request, { signal }, (poll, turn) => {
-        const waitMs = Math.min(POLL_MS, Math.ceil(turn.leftMs / 2));
+        // A retry must not wait beyond the time at which the state would be outdated.
+        const dueInMs = Math.max(this.#countedAt + POLL_MS - now(), 0);
+        const waitMs = Math.ceil(Math.min(dueInMs, turn.leftMs / 2));
         return turn.endpoint.call({ ...poll, query: { ...query, waitMs }, waitMs }, turn);
       });
       return result.json as Step;

@@ -21,7 +21,7 @@ export interface AppendOptions extends GuardedOptions {
   type?: string | undefined;
   /**
    * An idempotency key: a retry with the same key appends nothing and returns the original ids.
-   * Defaults to a random key.
+   * It fails with `exists` if it has another number of entries. Defaults to a random key.
    */
   idempotencyKey?: string | undefined;
 }
@@ -67,8 +67,12 @@ export interface ProcessOptions extends WorkerOptions {
   /** The maximum number of entries in a batch. Defaults to 100. */
   limit?: number | undefined;
   /**
-   * Called once for each range of entries that were deleted before they were processed. Without
-   * this callback, such a gap stops the worker with the error `retention_gap`.
+   * Called for each range of entries that were deleted before they were processed. The cursor
+   * passes the gap when the callback has returned. If it throws, the worker stops with that error,
+   * and the next worker receives the gap again.
+   *
+   * Without this callback, a gap stops the worker with the error `retention_gap`. If the same
+   * client then calls `process` again, it continues after that gap. Other clients receive it again.
    */
   onGap?: ((gap: Gap) => unknown) | undefined;
 }

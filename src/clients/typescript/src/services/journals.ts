@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 
 import type { Codec, Decoded } from "../common/codec.js";
 import { inCurrentContext } from "../common/context.js";
-import { CoterieError, isOutage, namingKey } from "../common/errors.js";
+import { CoterieError, isOutage, messageOf, namingKey } from "../common/errors.js";
 import { checkName } from "../common/names.js";
 import {
   CALL, checkInteger, FEED, GUARDED, numberOf, rejectUnknown, WORKER,
@@ -11,11 +11,14 @@ import {
 import { Retry } from "../common/outcomes.js";
 import type { CallOptions, FeedOptions } from "../common/types.js";
 import { now, type CallLimits } from "../common/waiting.js";
+import { Watermarks } from "../common/watermarks.js";
 import { guardQuery, headerOf, toJson, type Request } from "../common/wire.js";
 import { BRIEF_STATUS } from "../transport/addresses.js";
 import { Feed, type Cut } from "../transport/feed.js";
 import type { Sessions } from "../session/sessions.js";
-import { Cursor, cursorQuery, CursorWorker, pageAfter, positions, visibleIds } from "./cursor.js";
+import {
+  Cursor, cursorQuery, CursorWorker, pageAfter, positions, visibleIds, type BatchTrade,
+} from "./cursor.js";
 import { IndexFeed, type Index, type IndexFeedOptions } from "./index-feed.js";
 import { decodeEntry, encodeEntry } from "./journal-codec.js";
 import type {
@@ -23,7 +26,6 @@ import type {
   NewJournalEntry, Position, ProcessOptions,
 } from "./journal-types.js";
 import { NamedService } from "./named-service.js";
-import type { Trade } from "./shift.js";
 import { streamConnector, Worker } from "./worker.js";
 
 /** How long `peek` and `count` first wait for a quorum, before they ask whether there is one. */
@@ -34,9 +36,13 @@ type JournalLine =
   | { type: "beat"; after?: number }
   | ({ type: "gap" } & Gap);
 
-function refuseGap({ first, last }: Gap): never {
-  throw new CoterieError("retention_gap",
-    `journal entries ${first} to ${last} may have been deleted unprocessed: handle this in onGap`);
+/** The last id of the gap that a worker has thrown as `retention_gap`, by "JOURNAL/CONSUMER". */
+const reportedGaps = new Watermarks();
+
+/** Stops the reader with the error. Its work stays unprocessed, and is not reported as failed. */
+function stopWith(reader: Worker | IndexFeed, error: unknown): never {
+  reader.fail(error as Error);
+  throw new Retry(messageOf(error));
 }
 
 /**
@@ -81,6 +87,7 @@ export class Journal<In = string | NewJournalEntry, Out = unknown> extends Named
       name: this.name,
       query: guardQuery(options.guard),
       headers: { "Idempotency-Key": headerOf(key) },
+      hasAutomaticKey: key !== options.idempotencyKey,
       body: toJson({ entries }),
       returns: ["ids"],
     }, options));
@@ -140,6 +147,7 @@ export class Journal<In = string | NewJournalEntry, Out = unknown> extends Named
    *
    * A named instance has its own replicated position, and processes every entry through any node.
    * Other clients share a position on the first node in their address list, and do not fail over.
+   * If such a client has a TCP address, this throws `bad_argument`, unless sessions are turned off.
    */
   async process(
     consumer: string,
@@ -150,15 +158,29 @@ export class Journal<In = string | NewJournalEntry, Out = unknown> extends Named
     rejectUnknown("journal.process", options, [...WORKER, "limit", "onGap"]);
     const limit = numberOf(options.limit);
     checkInteger("limit", limit, 1, 10_000);
-    const query = { consumer, limit, client: this.sessions.identity.clientId };
+    const { transport, sessions: { identity } } = this;
+    const isRemote = transport.endpoints.some((endpoint) => endpoint.isTcp);
+    if (isRemote && identity.usesSessions && !identity.fields.named) {
+      throw new CoterieError("bad_argument",
+        `cannot process journal '${this.name}' over TCP without an instance name: set ` +
+        "COTERIE_INSTANCE or the option instance, and give the same name to clients that should " +
+        "share the entries");
+    }
+    const query = { consumer, limit, client: identity.clientId };
+    const headers = { "Coterie-Gaps": "acknowledge" };
+    const handleGap = this.#gapHandler(consumer, options.onGap);
     const consume = inCurrentContext((entries: JournalEntry[], context: BatchContext) =>
       handler(this.#decodeFor(worker, entries), context));
-    const trade: Trade<{ entries: JournalEntry[] }> = {
-      request: { path: "work/journals", name: this.name, query },
+    const trade: BatchTrade = {
+      request: { path: "work/journals", name: this.name, query, headers },
       stays: true,
       sourceOf: () => ({ journal: this.name, consumer }),
-      onGap: inCurrentContext(options.onGap ?? refuseGap),
-      async perform({ entries }, { signal }, result) {
+      async perform(work, { signal }, result) {
+        if (!("entries" in work)) {
+          result.upto = await handleGap(work, worker);
+          return;
+        }
+        const { entries } = work;
         const ids = new Set(entries.map((entry) => entry.id));
         const doneUpTo = (id: number): void => {
           if (!ids.has(id)) throw new CoterieError("bad_argument", `the batch has no id ${id}`);
@@ -168,9 +190,9 @@ export class Journal<In = string | NewJournalEntry, Out = unknown> extends Named
         delete result.upto;
       },
     };
-    const connectToNode = streamConnector(this.transport, trade);
+    const connectToNode = streamConnector(transport, trade);
     // No handler starts before the next turn of the event loop, so `consume` finds the worker.
-    const worker: Worker = await Worker.start(this.transport, options, (course, report, slots) =>
+    const worker: Worker = await Worker.start(transport, options, (course, report, slots) =>
       this.#withCursor(consumer, course, async (cursor, left) => {
         if (!cursor) return connectToNode({ ...course, ...left }, report, slots);
         // The read reports an invalid name or a missing permission to the caller.
@@ -271,10 +293,38 @@ export class Journal<In = string | NewJournalEntry, Out = unknown> extends Named
     try {
       return entries.map(this.#decode);
     } catch (error) {
-      reader.fail(error as CoterieError);
-      // The batch stays unprocessed, and the error is not reported a second time.
-      throw new Retry((error as CoterieError).message);
+      return stopWith(reader, error);
     }
+  }
+
+  /**
+   * Returns the function that handles the gaps of one call of `process`. That function returns an
+   * id if the cursor may pass the gap only up to there. It throws after it has stopped the worker.
+   */
+  #gapHandler(
+    consumer: string,
+    onGap: ProcessOptions["onGap"],
+  ): (gap: Gap & { isPassed?: true }, worker: Worker) => Promise<number | undefined> {
+    const [transport, key] = [this.transport, `${this.name}/${consumer}`];
+    // Calling `process` acknowledges only the gap that was reported before that call.
+    let acknowledged = reportedGaps.raise(transport, key);
+    return inCurrentContext(async ({ first, last, isPassed }, worker) => {
+      const upto = Math.min(acknowledged, last);
+      acknowledged = 0;
+      reportedGaps.forget(transport, key);
+      if (upto >= first && !isPassed) return upto;
+      if (!onGap) {
+        reportedGaps.raise(transport, key, last);
+        stopWith(worker, new CoterieError("retention_gap", `journal entries ${first} to ${last} ` +
+          "may have been deleted unprocessed: handle this in onGap"));
+      }
+      try {
+        await onGap({ first, last });
+        return undefined;
+      } catch (error) {
+        return stopWith(worker, error);
+      }
+    });
   }
 
   #patch(change: object, options: CallOptions): Promise<unknown> {

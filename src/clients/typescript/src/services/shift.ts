@@ -18,8 +18,8 @@ export const MAX_PAUSE_MS = 316_224_000_000;
 export type WorkLine<W> = Timed & (
   | { type: "ready"; ticket: string }
   | { type: "stop"; ticket: string }
-  | ({ type: "work"; ticket: string } & W)
-  | { type: "gap"; first: number; last: number }
+  | ({ type: "work" | "gap"; ticket: string } & W)
+  | ({ type: "gap"; ticket?: undefined } & W)
   | { type: "beat" }
 );
 
@@ -31,7 +31,7 @@ export interface Result {
   failure?: Failure | undefined;
 }
 
-/** A kind of work. `W` is what its `work` lines have. */
+/** A kind of work. `W` is what its `work` and `gap` lines have. */
 export interface Trade<W> {
   request: Omit<Request, "method">;
   /** The first node keeps something for the worker, so no other will do. */
@@ -46,8 +46,6 @@ export interface Trade<W> {
   perform(work: W, stop: Scope, result: Omit<Result, "what">): Promise<void>;
   /** Identifies the work in errors and warnings. */
   sourceOf(work: W): WorkSource;
-  /** What it throws ends the worker. */
-  onGap?(gap: { first: number; last: number }): unknown;
 }
 
 /** The slots that a stream has offered to its node, and the condition for freeing them. */
@@ -61,9 +59,6 @@ interface Piece {
   isTimed: boolean;
   isStoppedByNode?: boolean;
 }
-
-/** Wraps what `onGap` has thrown. */
-export class Fatal extends Error {}
 
 /** Calls the handler, and converts its return or its error into a result. */
 export async function perform<W>(
@@ -202,16 +197,18 @@ export class Shift<W> {
         break;
       }
       case "gap":
-        try {
-          await this.#trade.onGap?.({ first: line.first, last: line.last });
-        } catch (cause) {
-          throw new Fatal(messageOf(cause), { cause });
-        }
-        break;
       case "work":
+        if (line.ticket === undefined) return this.#reportPassedGap(line);
         this.#track(this.#work(line));
         await this.#lessBusy.until(() => this.#busy.size < (this.#trade.most ?? Infinity));
     }
+  }
+
+  /** A node of 1.3.0 has already moved the cursor, so the next batch must wait for the handler. */
+  async #reportPassedGap(line: W): Promise<void> {
+    const gap = { ...line, isPassed: true };
+    await turnToStart();
+    await perform(this.#transport, this.#trade, gap, new Scope(), this.#report);
   }
 
   #track(task: Promise<void>): void {

@@ -9,7 +9,7 @@ import type { Request } from "../common/wire.js";
 import type { Report, WorkLoop, WorkSource } from "../common/work-loop.js";
 import { preferQuorum } from "../transport/quorum.js";
 import { isFinal, openStream, type Transport } from "../transport/transport.js";
-import { Fatal, Shift, type Trade, type WorkLine } from "./shift.js";
+import { Shift, type Trade, type WorkLine } from "./shift.js";
 import { Slots } from "./slots.js";
 
 /** @internal The type of the process warnings of workers. */
@@ -165,7 +165,7 @@ export class Worker implements AsyncDisposable {
   }
 
   #onError(error: unknown): void {
-    if (isFinal(error)) this.fail((error instanceof Fatal ? error.cause ?? error : error) as Error);
+    if (isFinal(error)) this.fail(error as Error);
     // A stream leaves an isolated node silently.
     else if (!hasCode(error, "no_quorum")) this.#report(error);
   }

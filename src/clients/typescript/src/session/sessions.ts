@@ -43,8 +43,9 @@ interface UseOptions extends CallLimits {
  */
 export function resent(request: Request, resentAfter: number | undefined): Request {
   if (resentAfter === undefined) return request;
-  // The cluster must keep the keys for late copies of the earlier attempt.
-  return { ...request, query: { ...request.query, resentAfter }, hasAutomaticKey: false };
+  // A queue forgets automatic keys early, but must keep these for late copies of the first attempt.
+  const hasAutomaticKey = request.hasAutomaticKey && request.path !== "queue-batches";
+  return { ...request, query: { ...request.query, resentAfter }, hasAutomaticKey };
 }
 
 /** The sessions of all clients in this process that have not been closed. */
