@@ -107,7 +107,10 @@ def test_a_watch_of_a_cache_reports_interruptions_and_is_not_read_ahead(node):
             stream.say({"type": "invalidated", "key": "k" * 20_000})
 
 
-def test_a_cursor_passes_a_gap_only_after_the_application_has_seen_it(node):
+def test_a_cursor_passes_a_gap_only_when_the_application_asks_for_the_next_item(node):
+    async def interrupted_take() -> None:
+        worker._feed.put_back(await worker._feed.take(0))
+
     starting = beside(node.connect(instance="one").journal("j").process, "index")
     node.open()
     node.next("POST session/cursors").respond(committed=10, position=2, trimmed=2)
@@ -117,7 +120,10 @@ def test_a_cursor_passes_a_gap_only_after_the_application_has_seen_it(node):
     node.next("GET session/cursors").respond(position=2, trimmed=5)
     worker = starting.result(PATIENCE)
     eventually(lambda: worker._feed._items)
-    assert (node.count("PUT session/cursors"), take(worker)) == (0, coterie.Gap(3, 5))
+    worker._thread.run(interrupted_take)
+    assert take(worker) == coterie.Gap(3, 5)
+    assert not worker._feed._open_gap.is_settled and node.count("PUT session/cursors") == 0
+    assert worker.take(0) is None
     assert node.next("PUT session/cursors").query["position"] == "5"
 
 

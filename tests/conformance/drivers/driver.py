@@ -127,8 +127,19 @@ def throw(end):
         raise RuntimeError(end.reason) from cause
 
 
+def handle_gap(r: Request, worker: coterie.Worker, gap: coterie.Gap) -> None:
+    if r.on_gap:
+        announce(r.id, {"gap": [gap.first, gap.last]})
+        return
+    if inspect.isawaitable(closing := worker.close()):
+        asyncio.run_coroutine_threadsafe(closing, event_loop).result()
+    send(stream=r.id, error="retention_gap", message=str(gap))
+
+
 def work(r, worker, describe):
     def handle(item):
+        if isinstance(item, coterie.Gap):
+            return handle_gap(r, worker, item)
         with item:
             if r.block_ms:
                 send(stream=r.id, event=item.message)
@@ -140,6 +151,8 @@ def work(r, worker, describe):
 
     async def handle_async(item: coterie.aio.Work) -> None:
         """Ignores its cancellation, and succeeds when it is finished."""
+        if isinstance(item, coterie.Gap):
+            return await asyncio.to_thread(handle_gap, r, worker, item)
         async with item:
             finished: Future[Request] = Future()
             spawn(lambda: finished.set_result(announce(r.id, describe(item))))
@@ -202,6 +215,13 @@ def credit(c, r):
         return pick(c.values.transact(coterie.Add(r.key), *entries), "enqueued")
     except coterie.DuplicateEntry as error:
         return {"duplicate_of": error.id}
+
+
+def append_all(c: coterie.Cluster, r: Request) -> object:
+    try:
+        return c.journal(r.name).append_all(r.messages, idempotency_key=r.key)
+    except coterie.DuplicateEntry as error:
+        return {"duplicate_of": error.id, "ids": error.ids}
 
 
 def commit(c, r):
@@ -416,7 +436,8 @@ OPERATIONS = {
     "await_stop": lambda item, r: item.stop.wait(),
     "finish": lambda item, r: item.outcomes.put(r),
 
-    "append": lambda c, r: c.journal(r.name).append(r.message),
+    "append": lambda c, r: c.journal(r.name).append(r.message, idempotency_key=r.key),
+    "append_all": append_all,
     "read": lambda c, r: [entry.message for entry in c.journal(r.name).read(r.after).entries],
     "wait_visible": lambda c, r: c.journal(r.name).wait_visible(r.timeout),
     "follow": lambda c, r: forward(r, c.journal(r.name).follow(r.after), lambda one: [one.first, one.last] if isinstance(one, coterie.Gap) else one.message),

@@ -50,12 +50,20 @@ class Exists(Error):
 
 
 class DuplicateEntry(Exists):
-    """A transaction failed because an entry's idempotency key is in use. Nothing was changed."""
+    """A transaction or an append failed because an idempotency key is in use. It had no effect.
+
+    An append fails only if the key belongs to a batch with another number of entries.
+    """
 
     @property
     def id(self) -> int:
         """The id of the earlier entry that has the key."""
         return int(self.problem["id"])
+
+    @property
+    def ids(self) -> list[int]:
+        """The ids of all earlier entries that have the key, starting with `id`."""
+        return list(self.problem.get("ids", [self.id]))
 
 
 class Busy(Error):

@@ -8,6 +8,7 @@ import threading
 from typing import Any, TypeVar, cast
 
 from .. import aio
+from .._core.services.cursors import gap_or
 from .._core.services.handling import begin_handling, end_handling, leave_block
 from .._core.services.progress import Progress
 from .._core.services.session_work import DeliveryFeed
@@ -167,4 +168,4 @@ class Batch(Work, Entries):
 
 
 def batch_or_gap(thread: LoopThread, item: Piece | Gap) -> Batch | Gap:
-    return item if isinstance(item, Gap) else Batch(thread, item)
+    return gap_or(item, functools.partial(Batch, thread))

@@ -8,11 +8,10 @@ from .._core.common.shapes import (
     Json, as_bytes, as_text, checked_name, encoded, guarded, in_seconds, json_of, ms, optional_name,
     parse)
 from .._core.services.client import Client
-from .._core.services.cursors import CursorFeed, cursor_of, pending
+from .._core.services.cursors import CursorFeed, check_may_process, cursor_of, gap_or, pending
 from .._core.services.index_feed import IndexLoop
 from .._core.services.owner import NamedService
 from .._core.services.watches import JournalWatch
-from .._core.services.work import WorkFeed
 from .._core.transport.http import Request, key_or_new
 from .._core.transport.retries import Tries
 from ..errors import Unavailable
@@ -42,19 +41,25 @@ class Journal(NamedService):
         If you pass a lock's `guard`, the call raises LockLost if you no longer hold that lock.
         """
         request = Request("POST", "journals", self.name, {"type": type, **guarded(guard)},
-                          as_bytes(message), key=key_or_new(idempotency_key))
+                          as_bytes(message), key=key_or_new(idempotency_key),
+                          is_key_automatic=idempotency_key is None)
         return int((await self._client.write(request))["ids"][0])
 
     async def append_all(self, entries: Iterable[NewEntry | str], *,
                          idempotency_key: str | None = None,
                          guard: Guard | None = None) -> list[int]:
-        """Appends the entries atomically and returns their ids. See `append` for the options."""
+        """Appends the entries atomically and returns their ids. See `append` for the options.
+
+        An idempotency key identifies one batch. If it is known with another number of entries, the
+        call appends nothing and raises DuplicateEntry, whose `ids` are those of the stored batch.
+        """
         items = [json_of(NewEntry(one) if isinstance(one, str) else one) for one in entries]
         if not items:
             self._client.check_open()
             return []
         request = Request("POST", "journal-batches", self.name, guarded(guard),
-                          encoded({"entries": items}), key=key_or_new(idempotency_key))
+                          encoded({"entries": items}), key=key_or_new(idempotency_key),
+                          is_key_automatic=idempotency_key is None)
         return list((await self._client.write(request))["ids"])
 
     async def read(self, after: int = 0, *, limit: int = 100) -> Page:
@@ -100,20 +105,24 @@ class Journal(NamedService):
     def process(self, consumer: str, *, limit: int = 100) -> Worker[Batch | Gap]:
         """Returns a worker that yields batches of up to `limit` entries for a named consumer.
 
-        When a batch is reported as done, the read position is saved under the consumer's name. The
-        worker yields a Gap if entries were deleted before they were processed.
+        When a batch is reported as done, the read position is saved under the consumer's name.
+
+        The worker yields a Gap if entries were deleted before they were processed. The position
+        passes that gap when you ask for the next item, either of this worker or of a later one of
+        the same client. If the process exits or the client closes first, the gap is reported again.
 
         A named instance has its own replicated position, so every instance processes every entry,
         through any node. If it has several workers for one consumer, all but one stand by.
 
         Otherwise, the position is stored only on the node to which the worker first connected, and
-        that node's clients share it. If the node goes down, the worker waits for it.
+        that node's clients share it. If the node goes down, the worker waits for it. An unnamed
+        client with a TCP address raises BadArgument, unless it has `sessions=False`.
         """
         query = {"consumer": checked_name(consumer), "limit": limit, **self._client.identity}
-        request = Request("POST", "work/journals", self.name, query)
-        feed = CursorFeed if self._client.options.instance else WorkFeed
-        return Worker(feed(self._client, request, stays_at_node=True, slots=1),
-                      lambda item: item if isinstance(item, Gap) else Batch(item))
+        check_may_process(self._client)
+        request = Request("POST", "work/journals", self.name, query,
+                          headers={"Coterie-Gaps": "acknowledge"})
+        return Worker(CursorFeed(self._client, request), lambda item: gap_or(item, Batch))
 
     def index_feed(self, index: Index, *, limit: int = 100) -> IndexFeed:
         """Starts to keep a local index up to date, with batches of up to `limit` entries.

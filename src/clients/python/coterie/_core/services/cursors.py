@@ -1,34 +1,51 @@
-"""Journal processing with the replicated cursors of a named instance."""
+"""Journal consumers, and the replicated cursors of a named instance."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
 import math
-from typing import AsyncIterator, Awaitable
+from typing import AsyncIterator, Awaitable, Callable, TypeVar
 
 from ...errors import BadArgument, Busy, Error, Indeterminate, LockLost, Unavailable
 from ...records import Gap
+from ..common.clock import monotonic
 from ..common.shapes import Json
 from ..common.waiting import gather
 from ..session.session import Session
 from ..transport.connections import Connection
 from ..transport.http import Request
+from ..transport.nodes import Node
 from ..transport.retries import Tries, passes, stopped_node
 from .client import Client
-from .feed import ReplicatedFeed
+from .feed import Ending, ReplicatedFeed
 from .session_work import SessionFeed
 from .work import Outcome, Piece, Shift
+
+T = TypeVar("T")
 
 BACKOFF = 1.0  # The default delay before a failed batch is delivered again.
 IDLE_CHECK = 5.0  # An idle consumer reads this often, in case the node that it watches is frozen.
 LAG_CHECK = 0.05  # A consumer waits this long if the node that it reads from is behind.
-MAX_POSITIONS = 10_000  # A client remembers the positions of this many cursors.
+MAX_CURSORS = 10_000  # A client remembers the positions and gaps of this many cursors.
 
 
 def _positions(client: Client) -> dict[tuple[str, str], int]:
     """Creates the part of a client that has the last known position by journal and consumer."""
     return {}
+
+
+def _reported_gaps(client: Client) -> dict[tuple[str, str], Gap]:
+    """Creates the part of a client that has the reported gaps that no cursor has passed yet."""
+    return {}
+
+
+def _remember(table: dict[tuple[str, str], T], key: tuple[str, str], value: T) -> None:
+    if key in table:
+        del table[key]
+    table[key] = value
+    if len(table) > MAX_CURSORS:
+        del table[next(iter(table))]
 
 
 def _rewound(client: Client) -> set[tuple[str, str]]:
@@ -102,9 +119,24 @@ class Cursor:
         key = self.journal, self._consumer
         if response.get("rewinding") is False:
             self._client.part(_rewound).add(key)
-        self._positions[key] = max(self._positions.pop(key, 0), self.position)
-        if len(self._positions) > MAX_POSITIONS:
-            del self._positions[next(iter(self._positions))]
+        _remember(self._positions, key, max(self._positions.get(key, 0), self.position))
+
+
+def check_may_process(client: Client) -> None:
+    """Raises BadArgument if clients on other machines could take this client's entries."""
+    is_unnamed = client.options.enabled and not client.options.instance
+    is_remote = any(node.host for node in client.transport.nodes)
+    if is_unnamed and is_remote and not client.sessions.has_managed_node:
+        raise BadArgument("processing a journal over TCP requires an instance name: set "
+                          "COTERIE_INSTANCE or the option `instance`, and use the same name only "
+                          "for clients that should share the entries")
+
+
+def gap_or(item: Piece | Gap, batch: Callable[[Piece], T]) -> T | Gap:
+    """Converts an item of a consumer to what the application receives."""
+    if isinstance(item, Gap):
+        return item
+    return item.record if isinstance(item.record, Gap) else batch(item)
 
 
 async def cursor_of(client: Client, journal: str, consumer: str,
@@ -166,13 +198,6 @@ async def _page(client: Client, journal: str, after: int, limit: int) -> Json:
     return await client.json(Request("GET", "journals", journal, {"after": after, "limit": limit}))
 
 
-def _last_processed(batch: Piece, outcome: Outcome) -> int:
-    """Returns the id up to which the outcome acknowledges the batch, or 0."""
-    if outcome.what == "done" and outcome.upto is None:
-        return int(batch.record.entries[-1].id)
-    return outcome.upto or 0
-
-
 class _Appends(ReplicatedFeed[None]):
     """Tracks the id of a journal's newest entry, and rings the session's bell when it changes."""
 
@@ -189,7 +214,7 @@ class _Appends(ReplicatedFeed[None]):
 
 
 class _CursorShift(Shift):
-    """Delivers one batch at a time while it holds the cursor."""
+    """Delivers one batch or gap at a time while it holds the cursor."""
 
     has_epilogue = True
 
@@ -223,9 +248,9 @@ class _CursorShift(Shift):
                 if page["gap"] or (page["items"] and not cursor.position):
                     await cursor.refresh()
                 if cursor.trimmed > cursor.position:
-                    await self._deliver_gap()
+                    await self._deliver({"first": cursor.position + 1, "last": cursor.trimmed})
                 elif page["items"]:
-                    await self._deliver(page["items"])
+                    await self._deliver({"entries": page["items"]})
                 else:
                     is_behind = announced > max(cursor.position, page["after"])
                     await self._session.until(
@@ -234,21 +259,11 @@ class _CursorShift(Shift):
         finally:
             appends._abort()
 
-    async def _deliver_gap(self) -> None:
-        """Moves the cursor past a gap only after the application has received the gap."""
-        feed, gap = self._feed, Gap(self._cursor.position + 1, self._cursor.trimmed)
-        if gap not in feed._items:
-            feed._items.append(gap)
-            feed._bell.ring()
-        await feed._bell.until(lambda: feed.last_gap == gap or self._is_stopping)
-        if feed.last_gap == gap:
-            await self._cursor.move(gap.last)
-
-    async def _deliver(self, entries: list[Json]) -> None:
+    async def _deliver(self, content: Json) -> None:
         self._session.check_valid()
         if not self._is_stopping:
-            batch = {"ticket": "batch", "entries": entries}
-            self._feed.offer(Piece(self._feed, self, batch, self._session.validity))
+            line = {"ticket": "next", **content}
+            self._feed.offer(Piece(self._feed, self, line, self._session.validity))
             await self._feed._bell.until(lambda: not self.out or self.is_over)
             await self._pause(self._backoff)
 
@@ -256,12 +271,13 @@ class _CursorShift(Shift):
         await self._session.until(lambda: self._is_stopping, seconds)
 
     def report(self, piece: Piece, outcome: Outcome) -> Awaitable[None]:
-        last = piece.record.entries[-1].id
+        last = piece.record.last if isinstance(piece.record, Gap) else piece.record.entries[-1].id
         if outcome.upto is not None and outcome.upto > last:
             raise BadArgument(f"entry {outcome.upto} is not in this batch, which ends at {last}")
         default = 0 if outcome.what == "done" else BACKOFF
         self._backoff = default if outcome.pause_ms is None else outcome.pause_ms / 1000
-        return self._advance(_last_processed(piece, outcome))
+        is_complete = outcome.what == "done" and outcome.upto is None
+        return self._advance(last if is_complete else outcome.upto or 0)
 
     async def _advance(self, position: int) -> None:
         if self.is_over:
@@ -282,7 +298,57 @@ class _CursorShift(Shift):
 
 
 class CursorFeed(SessionFeed):
-    """The journal consumer of a named instance. `request` is its form without a session."""
+    """A journal consumer. `request` is its form for a node's cursor.
+
+    A gap is a work item that the application completes by asking for the next item, either of the
+    same worker or of one that it opens afterwards.
+    """
+
+    def __init__(self, client: Client, request: Request) -> None:
+        super().__init__(client, request, stays_at_node=True, slots=1)
+        self._key = str(request.name), request.query["consumer"]
+        self._reported_gaps = client.part(_reported_gaps)
+        self._reported = self._reported_gaps.get(self._key)
+        self._open_gap: Piece | None = None  # The delivery of `_reported`, until the next read.
+
+    async def take(self, timeout: float | None) -> Piece | Gap | None:
+        handled, delivery, self._open_gap = self._reported, self._open_gap, None
+        if handled and delivery and not (delivery.is_settled or self._is_closed):
+            self._pass(delivery, handled)
+        end = monotonic() + (math.inf if timeout is None else timeout)
+        while True:
+            item = await super().take(end - monotonic())
+            if not (isinstance(item, Piece) and isinstance(gap := item.record, Gap)):
+                return item
+            if not (handled and handled.first <= gap.first <= handled.last):
+                self._open_gap, self._reported = item, gap
+                _remember(self._reported_gaps, self._key, gap)
+                return item
+            self._pass(item, handled)
+
+    def put_back(self, item: Piece | Gap) -> None:
+        if isinstance(item, Piece) and item is self._open_gap:
+            self._forget(item.record)
+        super().put_back(item)
+
+    def _pass(self, delivery: Piece, handled: Gap) -> None:
+        """Moves the cursor past `handled`. The rest of a gap that has grown is delivered next."""
+        def on_sent(sending: asyncio.Task[None]) -> None:
+            if not sending.cancelled() and not sending.exception():
+                self._forget(handled)
+
+        outcome = Outcome("done", upto=min(handled.last, delivery.record.last))
+        delivery.send(outcome).add_done_callback(on_sent)
+
+    def _forget(self, gap: Gap) -> None:
+        if self._reported == gap:
+            self._reported = None
+        if self._reported_gaps.get(self._key) == gap:
+            del self._reported_gaps[self._key]
+
+    async def _read_at(self, node: Node, tries: Tries) -> Ending:
+        read = super()._read_at if self.client.options.instance else self._read_stream
+        return await read(node, tries)
 
     async def _work_in(self, session: Session, tries: Tries) -> None:
         assert self.name is not None

@@ -247,8 +247,8 @@ class Piece:
             return f"entry {self.record.id} of queue {self.record.queue}"
         if isinstance(self.record, DueRun):
             return f"run of job {self.record.job}"
-        kind = "batch of journal" if isinstance(self.record, Entries) else "request on channel"
-        return f"{kind} {self._worker.name}"
+        kinds = {Entries: "batch of journal", Gap: "gap in journal", Asked: "request on channel"}
+        return f"{kinds[type(self.record)]} {self._worker.name}"
 
     def _label(self) -> str:
         if not isinstance(entry := self.record, QueueEntry):
@@ -303,6 +303,8 @@ class Piece:
 def _record_in(line: Json) -> Any:
     if "entries" in line:
         return parse(Entries, line)
+    if "first" in line:
+        return parse(Gap, line)
     if "entry" in line:
         return parse(Delivery, line["entry"])
     return parse(DueRun, line["run"]) if "run" in line else parse(Asked, line["question"])
@@ -316,7 +318,6 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
         self.name = request.name
         self.logs_timeouts = True
         self._stays_at_node = stays_at_node
-        self.last_gap: Gap | None = None  # The latest gap that the application has received.
         self._stream: StreamShift | None = None
         self._shifts: list[Shift] = []  # A runner in a session also has a stream for local jobs.
         self._closing: asyncio.Task[None] | None = None
@@ -334,7 +335,6 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
                 item.is_taken, item.taken_at, item.since = True, self._reads, monotonic()
                 return item
             item.send(Outcome("requeue"))  # Its lease ran out while the process was paused.
-        self.last_gap = item or self.last_gap
         return item
 
     def put_back(self, item: Piece | Gap) -> None:
@@ -387,7 +387,7 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
             if self._stays_at_node:
                 self._only_at = self.client.cursor_node = connection.node
             self._on_ready()
-        elif kind == "gap":
+        elif kind == "gap" and "ticket" not in line:  # A 1.3 node has already moved the cursor.
             self._items.append(parse(Gap, line))
             self._bell.ring()
             await self._bell.until(lambda: len(self._items) < MOST_WAITING)
@@ -399,7 +399,7 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
         if kind == "stop" and line["ticket"] in shift.out:
             shift.out[line["ticket"]].is_stopped_by_node = True
             self._halt(shift.out[line["ticket"]])
-        elif kind == "work":
+        elif kind in ("work", "gap") and "ticket" in line:
             piece = Piece(self, shift, line, shift.validity if "valid_ms" in line else None)
             if (self._is_closed or shift.is_spoiled or piece.stop.is_set()
                     or not self._has_room_for(piece)):

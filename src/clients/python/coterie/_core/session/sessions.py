@@ -36,11 +36,13 @@ MAX_LAPSED = 100  # No call lasts for this many sessions.
 def resend_of(request: Request, seen_index: int) -> Request:
     """Returns a write that takes effect only if the cluster can rule out that `request` has.
 
-    `seen_index` dates from before `request` was sent. The key now outlives the session, so the
-    cluster must keep it for late attempts.
+    `seen_index` dates from before `request` was sent. The key now outlives the session, so a queue
+    must keep it for late attempts. A journal finds an automatic key only among its automatic keys.
     """
     first = seen_index if request.resent_after is None else request.resent_after
-    return replace(request, is_key_automatic=False, resent_after=first)
+    is_append = request.route in ("journals", "journal-batches")
+    return replace(request, is_key_automatic=request.is_key_automatic and is_append,
+                   resent_after=first)
 
 
 class Sessions:
