@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <iterator>
 #include <memory>
 #include <optional>
 #include <span>
@@ -47,24 +48,20 @@ class config_entries {
     return r;
   }
 
-  /// The result of config_entries::newest(): the latest complete configuration value that has the requested schema
-  /// version, and the index of the journal entry at which that value starts.
-  struct found {
-    std::size_t at = 0;
-    bytes value;
-  };
-  static std::optional<found> newest(std::span<const journal_entry> list, std::uint32_t schema) {
+  /// Returns the latest complete value in the list that has this schema version.
+  static std::optional<bytes> newest(std::span<const journal_entry> list, std::uint32_t schema) {
     for (std::size_t end = list.size(); end > 0; --end) {
       const auto last = head_of(list[end - 1].type);
       if (!last || last->schema != schema || last->part != last->of || last->of > end) continue;
-      found f{end - last->of, {}};
+      const auto at = end - last->of;
+      bytes value;
       bool whole = true;
       for (std::size_t i = 0; i < last->of && whole; ++i) {
-        const auto h = head_of(list[f.at + i].type);
-        whole = h && h->schema == schema && h->part == i + 1 && h->of == last->of &&
-                append(list[f.at + i].message, f.value);
+        const auto h = head_of(list[at + i].type);
+        whole =
+            h && h->schema == schema && h->part == i + 1 && h->of == last->of && append(list[at + i].message, value);
       }
-      if (whole) return f;
+      if (whole) return value;
     }
     return std::nullopt;
   }
@@ -119,6 +116,31 @@ struct config_cache {
   }
 };
 
+/// Reads the journal of a coterie::config. It uses no cursor, so no operator can change the value by moving one.
+struct config_journal {
+  static subscription on_change(const journal& j, std::function<void()> f) { return j.on_config_change(std::move(f)); }
+
+  /// Returns the latest value that has this schema version. It searches the end of the journal first, and a longer part
+  /// only while other versions fill that one.
+  static std::optional<bytes> newest(const journal& j, std::uint32_t schema) {
+    constexpr std::uint64_t max_parts = config_entries::max_size / config_entries::part_size + 1;
+    const auto end = j.read(journal::from_now).next;
+    for (auto ids = max_parts;; ids *= 16) {
+      const auto after = end - std::min(end, ids);
+      std::optional<bytes> value;
+      std::vector<journal_entry> recent;
+      for (journal_page page{{}, after, 1}; page.behind > 0;) {
+        page = j.read(page.next, 1'000);
+        // The last entries stay, because a value may continue on this page.
+        recent.erase(recent.begin(), recent.end() - std::min<std::ptrdiff_t>(std::ssize(recent), max_parts));
+        std::ranges::move(page.entries, std::back_inserter(recent));
+        if (auto found = config_entries::newest(recent, schema)) value = std::move(found);
+      }
+      if (value || after == 0) return value;
+    }
+  }
+};
+
 }  // namespace detail
 
 /// A handle to a named configuration value of type `T` that is replicated to all nodes. All handles with the same name
@@ -140,7 +162,8 @@ class config {
         newest_(detail::config_cache::open<content>(
             n.caches(), &detail::this_module, "config/" + std::to_string(S::schema_version) + '/' + std::string(name),
             [j = journal_] { return read(j); })),
-        changed_(std::make_shared<const subscription>(journal_.on_ready([r = newest_]() mutable { r.reset(); }))) {}
+        changed_(std::make_shared<const subscription>(
+            detail::config_journal::on_change(journal_, [r = newest_]() mutable { r.reset(); }))) {}
 
   /// Returns the latest value that this node has received. A set() on another node usually becomes visible within
   /// milliseconds. Needs no quorum.
@@ -181,29 +204,9 @@ class config {
   struct content {
     std::optional<T> value;
   };
-  /// Reads the latest configuration value from the journal `j`. The journal's cursor is kept before that value, so
-  /// the value is found again after a restart. The cursor also stays at least 1,000 entries behind the end, so that
-  /// application versions with a different schema can still find their values.
-  static content read(journal j) {
-    constexpr std::size_t kept = 1'000;
+  static content read(const journal& j) {
     content c;
-    for (std::size_t passed = 1; passed > 0;) {
-      const auto waiting = j.count();
-      const auto look = [&](std::span<const journal_entry> list) {
-        const auto f = detail::config_entries::newest(list, S::schema_version);
-        if (f) c.value = S().decode(f->value);
-        auto done = list.size() - std::min(list.size(), kept);
-        const auto most = done;
-        if (f) done = std::min(done, f->at);
-        if (done == 0 && waiting > list.size()) done = most;  // Newer values of other schemas fill the batch.
-        return done > 0 ? processed::partial(list[done - 1].id) : processed::failure(list.front().id);
-      };
-      try {
-        passed = j.process(10'000, look);
-      } catch (const retention_gap_error&) {
-        // A gap is reported only once, and the remaining entries are newer, so continue reading.
-      }
-    }
+    if (const auto stored = detail::config_journal::newest(j, S::schema_version)) c.value = S().decode(*stored);
     return c;
   }
 

@@ -75,16 +75,19 @@ class [[gnu::visibility("default")]] retention_gap_error : public error {
   std::uint64_t first_available_;
 };
 
-/// Thrown by kv_store::commit() when the idempotency key of a queue entry is in use. Nothing was changed.
+/// Thrown by kv_store::commit() when the idempotency key of a queue entry is in use, and by journal::append() when its
+/// key belongs to an append with another number of entries. Nothing was changed.
 class [[gnu::visibility("default")]] duplicate_entry_error : public error {
  public:
-  duplicate_entry_error(std::uint64_t id, const std::string& what)
-      : error(make_error_code(errc::exists), what), id_(id) {}
-  /// Returns the id of the earlier entry that has the key.
+  duplicate_entry_error(std::uint64_t id, std::uint64_t last_id, const std::string& what)
+      : error(make_error_code(errc::exists), what), id_(id), last_id_(last_id) {}
+  /// Returns the id of the first entry that was stored with the key.
   std::uint64_t id() const noexcept { return id_; }
+  /// Returns the id of the last such entry. The ids of one append are consecutive.
+  std::uint64_t last_id() const noexcept { return last_id_; }
 
  private:
-  std::uint64_t id_;
+  std::uint64_t id_, last_id_;
 };
 
 /// Thrown when a cron expression cannot be parsed.

@@ -22,6 +22,7 @@ namespace detail {
 class node_core;
 class journal_turn;
 struct append_options_state;
+struct config_journal;
 }  // namespace detail
 
 /// The contents of an entry to pass to journal::append() or kv_transaction::append_to_journal(). Both are UTF-8.
@@ -38,7 +39,8 @@ struct journal_item {
 class [[gnu::visibility("default")]] append_options {
  public:
   /// Sets an idempotency key for the whole call, which makes it safe to retry after errc::indeterminate. The journal
-  /// remembers the last 4,096 keys, but forgets a key once retention deletes its entry.
+  /// remembers the last 4,096 keys, but forgets a key once retention deletes its entry. A key identifies one batch: a
+  /// call with another number of entries fails with errc::exists (thrown as duplicate_entry_error).
   append_options& idempotency_key(std::string);
   /// Makes the call conditional on a lock, as returned by cluster_mutex::guard(). The call fails with errc::lock_lost
   /// if the lock has been lost or has passed to another owner, even one on this node. A call can depend on one lock, so
@@ -142,7 +144,8 @@ class [[gnu::visibility("default")]] journal {
   ///
   /// If the handler throws, the exception propagates to the caller. If it returns an id outside the batch, the call
   /// fails with errc::bad_argument. The cursor does not move in either case. If retention has deleted unprocessed
-  /// entries, one call throws retention_gap_error, and later calls continue with the remaining entries.
+  /// entries, the call throws retention_gap_error. Rebuild your data before any thread of this process calls again,
+  /// because that call passes the gap. If the process exits or crashes first, the gap is reported again.
   std::size_t process(std::size_t max, const handler&);
   std::size_t process(std::size_t max, const handler&, std::error_code&);
 
@@ -298,8 +301,10 @@ class [[gnu::visibility("default")]] journal {
 
  private:
   friend class index_feed;
+  friend struct detail::config_journal;
   friend struct detail::maker;
   explicit journal(std::shared_ptr<detail::node_core>, std::string name) noexcept;
+  subscription on_config_change(std::function<void()>) const;
   std::shared_ptr<detail::node_core> core_;
   std::string name_, consumer_;
 };

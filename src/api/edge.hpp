@@ -2,6 +2,7 @@
 // constructors hosts don't see.
 #pragma once
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <system_error>
@@ -60,7 +61,7 @@ namespace coterie::runtime {
 [[noreturn]] inline void raise(const failure& f) {
   // system_error appends what the code says in general. Behind a zero nobody reads it: it says the same again.
   const auto text = (f.message.empty() ? std::string(describe(f.code)) : f.message) + '\0';
-  if (f.code == errc::exists && f.first != 0) throw duplicate_entry_error(f.first, text);
+  if (f.code == errc::exists && f.first != 0) throw duplicate_entry_error(f.first, std::max(f.first, f.second), text);
   switch (f.code) {
     case errc::retention_gap:
       throw retention_gap_error(f.first, f.second, text);

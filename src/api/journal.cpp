@@ -84,24 +84,38 @@ result<std::uint32_t> batch_size(std::size_t max) {
   return static_cast<std::uint32_t>(max);
 }
 
+/// A program that asks for a batch after it was told of a gap has handled that gap.
+wire::begin_process going_on(wire::begin_process what, node_core::cursor_use& use) {
+  what.on_gap = wire::on_gap::fail;
+  what.handled_gap = use.reported_gap.exchange(0);
+  return what;
+}
+
+void remember_gap(const failure& f, node_core::cursor_use& use) {
+  if (f.code == errc::retention_gap) use.reported_gap = wire::last_of_gap(f.first, f.second);
+}
+
 /// What a handler throws passes through.
 result<std::size_t> process(node_core& n, const place& at, std::size_t max, const journal::handler& f) {
   const auto& name = at.journal;
-  const auto* mark = n.mark_of(at.consumer.empty() ? name : name + "/" + at.consumer);
-  if (runtime::callback_scope::inside(mark))
+  auto& use = n.use_of(name, at.consumer);
+  if (runtime::callback_scope::inside(&use))
     return fail(errc::in_callback,
                 fmt::format("this thread is already processing the journal {}: a nested call would deadlock", name));
   const auto size = batch_size(max);
   if (!size) return tl::unexpected(size.error());
-  auto begun = n.calls.open(wire::begin_process{name, *size, at.consumer}, [](const wire::response&, bool) {});
-  if (!begun) return tl::unexpected(begun.error());
+  auto begun = n.calls.open(going_on({name, *size, at.consumer}, use), [](const wire::response&, bool) {});
+  if (!begun) {
+    remember_gap(begun.error(), use);
+    return tl::unexpected(begun.error());
+  }
   auto* found = get_if<wire::entries>(&begun->first);
   if (found == nullptr || found->list.empty()) return 0;
   const auto token = found->token;
   const auto batch = from_machine(name, std::move(found->list));
   processed how;
   try {
-    const runtime::callback_scope here(mark);
+    const runtime::callback_scope here(&use);
     how = f(batch);
   } catch (...) {
     n.calls.cancel(begun->id);
@@ -151,6 +165,12 @@ errand<std::vector<std::string>> consumers_of(const std::string& name) {
     for (auto& c : l.consumers) r.push_back(std::move(c.name));
     return r;
   });
+}
+
+/// The node would take an empty name for its default cursor.
+errand<void> remove_named(const std::string& journal, std::string_view consumer) {
+  if (const auto ok = machine::check_journal(consumer, "consumer"); !ok) return tl::unexpected(ok.error());
+  return detail::ordering(wire::remove_consumer{journal, std::string(consumer)});
 }
 
 errand<void> set_allowed(const std::string& name, std::size_t characters) {
@@ -225,6 +245,15 @@ class watch final : public asking_again, public std::enable_shared_from_this<wat
   const std::function<void()> f_;
 };
 
+subscription subscribe_to(const std::shared_ptr<node_core>& n, const wire::watch_journal& what, std::function<void()> f,
+                          executor e) {
+  detail::callback_owner owner(f, e);
+  auto w = std::make_shared<watch>(
+      n, what, n->host->make_strand(std::move(e), fmt::format("listener of journal '{}'", what.journal)), std::move(f));
+  or_throw(w->begin());
+  return owner.subscribe(std::move(w));
+}
+
 /// Reads on when the host is done with a page: one is in memory at a time.
 class following final : public asking_again, public std::enable_shared_from_this<following> {
  public:
@@ -288,6 +317,7 @@ class taking_batch final : public detail::under_way {
  private:
   void on_answer(result<wire::response> r) override {
     if (!unless_over([] { return true; })) return;
+    if (!r) remember_gap(r.error(), node_->use_of(what_.journal, what_.consumer));
     std::exchange(finish_, nullptr)(detail::result_for_host(r.map([this](wire::response& a) { return batch_of(a); })));
   }
   void tell_failure(detail::call_failure f) override {
@@ -312,7 +342,7 @@ async_call<journal_batch> take_batch(const std::shared_ptr<node_core>& n, const 
   return detail::beginning_with<journal_batch>(
       *n, detail::effect::none, [n, what](std::optional<ms> limit, detail::finish<journal_batch> f) {
         const auto call = std::make_shared<taking_batch>(n, what, std::move(f));
-        call->ask(what);
+        call->ask(going_on(what, n->use_of(what.journal, what.consumer)));
         if (limit) call->give_up_after(*limit, detail::not_its_turn(*limit));
         return detail::made<pending_call>(call);
       });
@@ -444,11 +474,9 @@ std::vector<std::string> journal::consumers() const { return or_throw(core_->cal
 std::vector<std::string> journal::consumers(std::error_code& ec) const {
   return or_code(core_->calls.wait_for(consumers_of(name_)), ec);
 }
-void journal::remove_consumer(std::string_view name) {
-  or_throw(core_->calls.wait_for(detail::ordering(wire::remove_consumer{name_, std::string(name)})));
-}
+void journal::remove_consumer(std::string_view name) { or_throw(core_->calls.wait_for(remove_named(name_, name))); }
 void journal::remove_consumer(std::string_view name, std::error_code& ec) {
-  or_code(core_->calls.wait_for(detail::ordering(wire::remove_consumer{name_, std::string(name)})), ec);
+  or_code(core_->calls.wait_for(remove_named(name_, name)), ec);
 }
 
 journal_page journal::read(std::uint64_t after, std::size_t max) const {
@@ -468,12 +496,10 @@ subscription journal::follow(std::uint64_t after, std::function<void(const journ
 }
 
 subscription journal::on_ready(std::function<void()> f, executor e) {
-  detail::callback_owner owner(f, e);
-  auto w = std::make_shared<watch>(
-      core_, wire::watch_journal{name_, consumer_},
-      core_->host->make_strand(std::move(e), fmt::format("listener of journal '{}'", name_)), std::move(f));
-  or_throw(w->begin());
-  return owner.subscribe(std::move(w));
+  return subscribe_to(core_, {name_, consumer_}, std::move(f), std::move(e));
+}
+subscription journal::on_config_change(std::function<void()> f) const {
+  return subscribe_to(core_, {.journal = name_, .for_config = true}, std::move(f), {});
 }
 
 // ---- without a thread that waits ------------------------------------------------------------------------------------
@@ -517,7 +543,7 @@ async_call<std::vector<std::string>> journal::async_consumers() const {
   return not_waiting(core_, consumers_of(name_));
 }
 async_call<void> journal::async_remove_consumer(std::string_view name) {
-  return not_waiting(core_, detail::ordering(wire::remove_consumer{name_, std::string(name)}));
+  return not_waiting(core_, remove_named(name_, name));
 }
 
 }  // namespace coterie

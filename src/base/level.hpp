@@ -164,6 +164,10 @@ inline constexpr feature_level failing_duplicates = 10;
 inline constexpr feature_level lingering_runs = 10;
 /// A node's farewell covers every invalidation that it has accepted.
 inline constexpr feature_level exact_farewells = 10;
+/// A journal remembers the keys that client libraries generate apart from those of the application.
+inline constexpr feature_level separate_automatic_keys = 10;
+/// An operator can remove one cursor of a named instance, or move it past its gap.
+inline constexpr feature_level edited_cursors = 10;
 }  // namespace level_with
 
 }  // namespace coterie

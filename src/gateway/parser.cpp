@@ -23,6 +23,7 @@ std::optional<std::string>* place_of(request& r, std::string_view name) {
   if (name == "coterie-sequence") return &r.sequence;
   if (name == "coterie-require-quorum") return &r.require_quorum;
   if (name == "coterie-if-duplicate") return &r.if_duplicate;
+  if (name == "coterie-gaps") return &r.gaps;
   return name == "idempotency-key" ? &r.idempotency_key : nullptr;
 }
 }  // namespace

@@ -6,6 +6,7 @@
 
 #include "base/internal_error.hpp"
 #include "base/limit_kind.hpp"
+#include "render/items.hpp"
 
 namespace coterie::gateway {
 
@@ -70,7 +71,11 @@ problem problem_of(const failure& f) {
   if (is_internal_failure(f)) return {"internal_error", f.message};
   problem p{to_string(f.code), f.message};
   if (f.code == errc::bad_cron) p.more = {{"position", f.first}};
-  if (f.code == errc::exists && f.first != 0)
+  if (f.code == errc::exists && f.second != 0)
+    p.more = {{"id", f.first},
+              {"ids", render::stored_ids(f.first, f.second)},
+              {"remedy", "Append the entries that are not stored yet under a new idempotency key."}};
+  else if (f.code == errc::exists && f.first != 0)
     p.more = {{"id", f.first},
               {"remedy", "Treat the transaction as a duplicate, or let the entry be skipped to apply the rest."}};
   if (f.code == errc::not_found && f.first != 0)

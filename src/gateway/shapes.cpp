@@ -55,9 +55,10 @@ constexpr auto all_shapes = std::to_array<shape>({
     {"problem",
      "The error that failed a request or closed a stream (RFC 9457). `repeat` says whether a retry is safe, and "
      "`retry_after` is in seconds. `required_level` means that the cluster's feature level is too low. `id` is the "
-     "earlier queue entry that has a transaction's idempotency key.",
+     "first entry that was stored with the request's idempotency key, and `ids` lists all such entries of a journal.",
      "type:string title:string status:integer code:string remedy:string repeat:(safe|same_key|no) detail?:string "
-     "position?:integer key?:string revision?:integer retry_after?:integer required_level?:integer id?:integer"},
+     "position?:integer key?:string revision?:integer retry_after?:integer required_level?:integer id?:integer "
+     "ids?:[integer]"},
     {"as_of", "The log index that a stale read reflects, and the maximum age of its data if that is known.",
      "index:integer age_ms:integer?"},
     {"end_line", "The last line of a stream. A stream that closes without it was interrupted.",
@@ -221,8 +222,8 @@ constexpr auto all_shapes = std::to_array<shape>({
     {"entry_line", "The next journal entry.", "type:(entry) after:integer entry:journal_entry"},
     {"gap_line",
      "Entries with IDs from `first` to `last`, inclusive, may have been missed. The stream is complete again after "
-     "this line.",
-     "type:(gap) first:integer last:integer"},
+     "this line. A `ticket` needs a result, as a batch does: see the header `Coterie-Gaps`.",
+     "type:(gap) first:integer last:integer ticket?:string"},
 
     // Messages, questions, caches
     {"message_line",
@@ -547,6 +548,9 @@ constexpr auto all_options = std::to_array<option>({
      "For a queue entry, how long to wait for a final state. For an index feed, how long to wait for entries, up to a "
      "minute."},
     {"watch", "boolean", "Stream changes instead of returning a single response."},
+    {"Coterie-Gaps", "(acknowledge|skip)",
+     "With `acknowledge`, a `gap` line has a ticket, and the cursor passes the gap only with the result `done`, or as "
+     "far as the result's `upto`. With `skip`, or without this header, it passes the gap when the line is sent."},
     {"Coterie-If-Duplicate", "(fail|skip)",
      "What happens if the idempotency key of a transaction's entry is in use. With `fail`, the transaction changes "
      "nothing and fails with `exists`. With `skip`, or without this header, its other operations are applied."},

@@ -86,7 +86,7 @@ struct client_header {
   client_credential credential{};
   request_seq seq{}, ack{};
   request_seq abandoned{};     ///< The automatic idempotency keys of writes up to this one last their full window.
-  bool automatic_key = false;  ///< The client library generated the idempotency key of this queue add.
+  bool automatic_key = false;  ///< The client library generated the idempotency key of this add or append.
 };
 
 template <class T>

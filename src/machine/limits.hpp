@@ -47,7 +47,7 @@ struct limits {
 
   std::size_t journals = 100'000, items_per_append = 10'000, journal_type_points = 255, journal_message_points = 2'047;
   std::size_t journal_message_most = 1u << 20;  ///< what a journal may allow, in characters and in bytes
-  std::size_t keys_per_journal = 4'096;         ///< keys of entries still retained; the oldest are forgotten first
+  std::size_t keys_per_journal = 4'096;         ///< This applies to the automatic keys, and again to the others.
   milliseconds journal_keep{48 * 3'600'000};
   milliseconds journal_keep_max{10LL * 366 * 24 * 3'600'000};
   /// Age classes of a journal are min(keep / retention_buckets, 30 s) wide, or keep / retention_buckets_max where that

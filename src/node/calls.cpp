@@ -39,6 +39,7 @@ void node::on_call(call& c) {
       c.id, c.what.client, rule.level, timeout, ctx.now.steady + timeout, payload_size(c.what)};
   if (c.what.is_in<wire::cluster_requests>()) return on_cluster_call(admitted, c.what);
   if (holds_alternative<wire::get_services>(c.what)) return overview.get(c.id, replica);
+  if (const auto* x = get_if<wire::get_cursors>(&c.what)) return overview.get_cursors(c.id, x->journal, *replica);
   if (c.what.is_in<wire::comparison_requests>()) return comparisons.on_call(admitted, c.what);
   bool is_served = false;
   each_service(*this, [&]<class Service>(Service& service) {

@@ -48,8 +48,8 @@ std::string recover_command(const options& o, std::string_view new_directory) {
 }  // namespace
 
 cluster_health::cluster_health(kernel& k, const own_conditions& own, const plugins& p, const activities& a,
-                               const comparisons& c, const local_jobs& l)
-    : k_(k), own_(own), plugins_(p), activities_(a), comparisons_(c), local_jobs_(l) {
+                               const comparisons& c, const local_jobs& l, const journal_lags& lags)
+    : k_(k), own_(own), plugins_(p), activities_(a), comparisons_(c), local_jobs_(l), lags_(lags) {
   k.leader->monitor.find_conditions = [this] { return of_members(); };
 }
 
@@ -107,6 +107,7 @@ wire::conditions cluster_health::conditions() const {
     add_quota_conditions(k_.replica->machine(), k_.ctx.now.wall, all);
     add_queue_conditions(*k_.replica, all);
     add_job_conditions(k_.replica->machine(), k_.members, k_.ctx.now.wall, all);
+    lags_.add_instance_conditions(all);
     add_token_conditions(k_.replica->machine(), k_.ctx.now.wall, all);
   }
   add_hung_handlers(k_.replica ? &k_.replica->machine() : nullptr, local_jobs_.state(), k_.ctx.now.wall, all);

@@ -10,6 +10,7 @@
 #include "kernel/members/plugins.hpp"
 #include "node/activities.hpp"
 #include "node/comparisons.hpp"
+#include "node/journal_lags.hpp"
 #include "node/own_conditions.hpp"
 #include "services/clients/passive_applications.hpp"
 #include "services/jobs/local_jobs.hpp"
@@ -20,7 +21,7 @@ namespace coterie::engine {
 class cluster_health {
  public:
   cluster_health(kernel&, const own_conditions&, const plugins&, const activities&, const comparisons&,
-                 const local_jobs&);
+                 const local_jobs&, const journal_lags&);
   cluster_health(const cluster_health&) = delete;
 
   void on_member(const swim::event&);
@@ -65,6 +66,7 @@ class cluster_health {
   const activities& activities_;
   const comparisons& comparisons_;
   const local_jobs& local_jobs_;
+  const journal_lags& lags_;
   passive_applications applications_;
   instant started_ = k_.ctx.now.steady;  // The wait for the cluster to form does not count.
   bool has_reached_seed_ = false;        // A seed name may later resolve to other addresses.

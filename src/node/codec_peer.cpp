@@ -171,11 +171,14 @@ struct put_peer {
   void operator()(const services_question&) { b.setServicesQuestion(); }
   void operator()(const services_report& v) {
     auto m = b.initServicesReport();
-    put_list(m.initCursors(count(v.cursors)), v.cursors, [](JournalCursor::Builder c, const journal_cursor& one) {
+    const auto put_cursor = [](JournalCursor::Builder c, const journal_cursor& one) {
       c.setJournal(text(one.journal));
       c.setId(one.id);
       c.setOrdinal(one.ordinal);
-    });
+      if (!one.consumer.empty()) c.setConsumer(text(one.consumer));
+    };
+    put_list(m.initCursors(count(v.cursors)), v.cursors, put_cursor);
+    if (!v.consumers.empty()) put_list(m.initConsumers(count(v.consumers)), v.consumers, put_cursor);
     put_list(m.initCaches(count(v.caches)), v.caches);
   }
   void operator()(const plugins_question&) { b.setComponentsQuestion(); }
@@ -389,11 +392,12 @@ peer_message get_message(Peer::Reader r) {
       return services_question{};
     case Peer::SERVICES_REPORT: {
       const auto m = r.getServicesReport();
-      return services_report{get_list(m.getCursors(),
-                                      [](JournalCursor::Reader c) {
-                                        return journal_cursor{get_name(c.getJournal()), c.getId(), c.getOrdinal()};
-                                      }),
-                             get_list(m.getCaches(), get_as<cache_info, CacheInfo::Reader>)};
+      const auto get_cursor = [](JournalCursor::Reader c) {
+        return journal_cursor{get_name(c.getJournal()), c.getId(), c.getOrdinal(), get_name(c.getConsumer())};
+      };
+      return services_report{get_list(m.getCursors(), get_cursor),
+                             get_list(m.getCaches(), get_as<cache_info, CacheInfo::Reader>),
+                             get_list(m.getConsumers(), get_cursor)};
     }
     case Peer::COMPONENTS_QUESTION:
       return plugins_question{};

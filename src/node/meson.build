@@ -14,6 +14,7 @@ sources = files(
   'ending.cpp',
   'engine.cpp',
   'incident_log.cpp',
+  'journal_lags.cpp',
   'lost_locks.cpp',
   'member_feed.cpp',
   'new_cluster.cpp',

@@ -14,6 +14,7 @@
 #include "node/comparisons.hpp"
 #include "node/ending.hpp"
 #include "node/incident_log.hpp"
+#include "node/journal_lags.hpp"
 #include "node/lost_locks.hpp"
 #include "node/member_feed.hpp"
 #include "node/overview.hpp"
@@ -27,8 +28,9 @@ struct node_parts {
   kernel& base;
   service_list& services;
   incident_log incidents{[&ctx = base.ctx](log_line line) { ctx.emit(std::move(line)); }};
-  coterie::engine::overview overview{
-      base.ctx, {base.links, base.members, base.names, services.journals.calls, services.messages.bus, base.events}};
+  journal_lags lags{base.ctx, base.replica, services.journals.calls};
+  coterie::engine::overview overview{base.ctx,
+                                     {base.links, base.members, base.names, lags, services.messages.bus, base.events}};
   coterie::engine::key_changes key_changes{base.ctx, base.links, base.members, base.replica};
   coterie::engine::plugins plugins{base.ctx, {base.links, base.members, base.names, base.events}};
   coterie::engine::activity activity{base.ctx, base.disk, base.outbox,  base.session,
@@ -38,12 +40,12 @@ struct node_parts {
   coterie::engine::ending ending{
       base.ctx,
       {base.members, base.replica, base.session, base.outbox, *base.leader, base.member_waits, services, activity}};
-  coterie::engine::own_conditions own_conditions{base, plugins, activity, services.journals.sharing,
-                                                 services.messages.bus};
+  coterie::engine::own_conditions own_conditions{
+      base, plugins, activity, services.journals.sharing, lags, services.messages.bus};
   state_scan scan{base.ctx};
   coterie::engine::comparisons comparisons{base, scan, services.queues.loader};
-  coterie::engine::cluster_health cluster_health{base,       own_conditions, plugins,
-                                                 activities, comparisons,    services.jobs.local};
+  coterie::engine::cluster_health cluster_health{base,        own_conditions,      plugins, activities,
+                                                 comparisons, services.jobs.local, lags};
   reporter report{base.ctx,
                   base.events,
                   {base.members, base.genesis, base.replica, base.healer, base.session, base.leader->joining,
@@ -52,8 +54,8 @@ struct node_parts {
   coterie::engine::member_feed member_feed{base.ctx, {base.replica, activities, report}};
   coterie::engine::lost_locks lost_locks{base, services.locks.calls, incidents};
 };
-COTERIE_COMPONENTS(node_parts, base, services, incidents, overview, key_changes, plugins, activity, activities, ending,
-                   own_conditions, scan, comparisons, cluster_health, report, member_feed, lost_locks)
+COTERIE_COMPONENTS(node_parts, base, services, incidents, lags, overview, key_changes, plugins, activity, activities,
+                   ending, own_conditions, scan, comparisons, cluster_health, report, member_feed, lost_locks)
 
 struct node : kernel, service_list, node_parts {
   node(const options&, recovered_state, const times& now, std::uint64_t seed);

@@ -31,6 +31,10 @@ std::uint64_t ms_between(instant then, instant now) {
   return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(now - then).count());
 }
 
+void add_cursor(wire::journal_info& to, wire::node_cursor c) {
+  (c.consumer.empty() && c.instance.empty() ? to.cursors : to.consumers).push_back(std::move(c));
+}
+
 // Prometheus misses the first increase of a series that does not start at zero. Empty histograms are therefore
 // included, unless there are so many queues that they would bloat every scrape.
 wire::latencies latencies_of(const context& ctx, const std::optional<replica>& r) {
@@ -53,7 +57,7 @@ void overview::get(call_id id, const std::optional<replica>& r) {
   if (r) {
     add_jobs(out, r->machine());
     add_locks(out, r->machine());
-    add_journals(out, r->machine());
+    add_journals(out, *r);
     for (const auto& [name, q] : queues_in(r->machine()).all()) out.queues.push_back(described(q, *r));
     out.clients = clients_in(r->machine()).all().size();
     out.oldest_clients = page_of_clients({.max = max_shown}, r->machine(), all_.names).clients;
@@ -61,9 +65,33 @@ void overview::get(call_id id, const std::optional<replica>& r) {
   }
   out.measured = std::make_shared<wire::latencies>(latencies_of(ctx_, r));
   add_caches(out);
-  for (const auto& [who, h] : reports_) out.heard[all_.names.of(who)] = ms_between(h.at, ctx_.now.steady);
+  add_report_ages(out);
   out.events = all_.events.last(max_events);
   ctx_.reply(id, std::move(out));
+}
+
+void overview::get_cursors(call_id id, const std::string& journal, const replica& r) {
+  if (const auto ok = machine::check_journal(journal); !ok) return ctx_.reply(id, ok.error());
+  ask_others();
+  reports_[ctx_.self] = {ctx_.now.steady, {}};  // all_in() has this node's cursors.
+  wire::services_info out;
+  out.now = ctx_.now.wall;
+  if (const auto* j = journals_in(r.machine()).find(journal)) {
+    out.journals = 1;
+    auto& info = out.first_journals.emplace_back(wire::journal_info{journal, j->count, j->last, {}});
+    for (auto& lag : all_.lags.all_in(journal)) {
+      if (lag.cursor.instance.empty()) lag.cursor.node = all_.names.of(ctx_.self);
+      add_cursor(info, std::move(lag.cursor));
+    }
+    for (auto& lag : reported_lags(r))
+      if (lag.journal == journal) add_cursor(info, std::move(lag.cursor));
+  }
+  add_report_ages(out);
+  ctx_.reply(id, std::move(out));
+}
+
+void overview::add_report_ages(wire::services_info& out) const {
+  for (const auto& [who, h] : reports_) out.heard[all_.names.of(who)] = ms_between(h.at, ctx_.now.steady);
 }
 
 void overview::ask_others() {
@@ -80,13 +108,21 @@ void overview::ask_others() {
   for (const auto id : others) all_.links.send(last_asked_ = id, wire::services_question{});
 }
 
-wire::services_report overview::own() const { return {all_.journals.cursors(max_shown), all_.bus.caches(max_shown)}; }
+wire::services_report overview::own() {
+  all_.lags.refresh();
+  wire::services_report r{{}, all_.bus.caches(max_shown)};
+  for (const auto& l : all_.lags.own())
+    (l.cursor.consumer.empty() ? r.cursors : r.consumers)
+        .push_back({l.journal, l.cursor.id, l.ordinal, l.cursor.consumer});
+  return r;
+}
 
 void overview::on_question(node_id from) { all_.links.send(from, own()); }
 
 void overview::on_report(node_id from, wire::services_report r) {
   if (all_.members.find(from) == nullptr) return;
-  r.cursors.resize(std::min(r.cursors.size(), max_shown));
+  r.cursors.resize(std::min(r.cursors.size(), journal_lags::max_own));
+  r.consumers.resize(std::min(r.consumers.size(), journal_lags::max_own - r.cursors.size()));
   r.caches.resize(std::min(r.caches.size(), max_shown));
   reports_[from] = {ctx_.now.steady, std::move(r)};
 }
@@ -130,23 +166,37 @@ void overview::add_locks(wire::services_info& out, const machine::machine& m) {
   for (const auto* l : shown) out.top_locks.push_back(described(*l, all_.names, m));
 }
 
-void overview::add_journals(wire::services_info& out, const machine::machine& m) const {
-  out.journals = journals_in(m).all().size();
-  std::map<std::string_view, wire::journal_info*> shown;
-  out.first_journals.reserve(max_shown);
-  for (const auto& [name, j] : journals_in(m).all()) {
-    if (out.first_journals.size() == max_shown) break;
-    shown[name] = &out.first_journals.emplace_back(wire::journal_info{name, j.count, j.last, {}});
+std::vector<journal_lag> overview::reported_lags(const replica& r) const {
+  std::vector<journal_lag> all;
+  for (const auto& [who, h] : reports_) {
+    const auto node = all_.names.of(who);
+    for (const auto* list : {&h.said.cursors, &h.said.consumers})
+      for (const auto& c : *list)
+        if (auto lag = lag_of(c, r)) all.emplace_back(std::move(*lag)).cursor.node = node;
   }
-  for (const auto& [who, h] : reports_)
-    for (const auto& c : h.said.cursors) {
-      const auto j = shown.find(c.journal);
-      if (j == shown.end()) continue;
-      // The cursor may stem from an earlier journal of this name.
-      const auto& record = journals_in(m).all().find(c.journal)->second;
-      const auto lag = record.total - std::clamp(c.ordinal, record.origin, record.total);
-      j->second->cursors.push_back({all_.names.of(who), c.id, lag});
-    }
+  return all;
+}
+
+// The journals with the worst lag are chosen first, and the others by name.
+void overview::add_journals(wire::services_info& out, const replica& r) const {
+  const auto& journals = journals_in(r.machine());
+  auto lags = reported_lags(r);
+  std::ranges::copy(all_.lags.of_instances(), std::back_inserter(lags));
+  std::vector<const journal_lag*> behind;
+  for (const auto& lag : lags)
+    if (lag.cursor.behind != 0 || lag.cursor.has_gap) behind.push_back(&lag);
+  std::ranges::stable_sort(behind, std::greater(), &journal_lag::retention_used);
+  std::map<std::string_view, wire::journal_info> shown;
+  const auto show = [&](const machine::journal_record& j) {
+    shown.try_emplace(j.name, wire::journal_info{j.name, j.count, j.last, {}});
+  };
+  for (auto it = behind.begin(); it != behind.end() && shown.size() < max_shown; ++it)
+    show(*journals.find((*it)->journal));
+  for (auto it = journals.all().begin(); it != journals.all().end() && shown.size() < max_shown; ++it) show(it->second);
+  for (auto& lag : lags)
+    if (const auto j = shown.find(lag.journal); j != shown.end()) add_cursor(j->second, std::move(lag.cursor));
+  out.journals = journals.all().size();
+  for (auto& [name, info] : shown) out.first_journals.push_back(std::move(info));
 }
 
 void overview::add_caches(wire::services_info& out) const {

@@ -7,14 +7,15 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "kernel/context.hpp"
 #include "kernel/event_feed.hpp"
 #include "kernel/links.hpp"
 #include "kernel/log/replica.hpp"
 #include "kernel/members/names.hpp"
+#include "node/journal_lags.hpp"
 #include "node/protocol.hpp"
-#include "services/journals/journal_calls.hpp"
 #include "services/messages/bus.hpp"
 #include "swim/membership.hpp"
 #include "wire/peer.hpp"
@@ -27,13 +28,14 @@ class overview {
     coterie::engine::links& links;
     const swim::membership& members;
     const coterie::engine::names& names;
-    const journal_calls& journals;
+    journal_lags& lags;
     const coterie::engine::bus& bus;
     const event_feed& events;
   };
   overview(context& c, const parts& p) : ctx_(c), all_(p) {}
 
   void get(call_id, const std::optional<replica>&);
+  void get_cursors(call_id, const std::string& journal, const replica&);
   void on_question(node_id from);
   void on_report(node_id from, wire::services_report);
   void on_happening(const machine::happening&);
@@ -44,10 +46,13 @@ class overview {
     wire::services_report said;
   };
   void ask_others();
-  wire::services_report own() const;
+  wire::services_report own();
+  void add_report_ages(wire::services_info&) const;
   void add_jobs(wire::services_info&, const machine::machine&) const;
   void add_locks(wire::services_info&, const machine::machine&);
-  void add_journals(wire::services_info&, const machine::machine&) const;
+  /// Measures the cursors that the nodes have reported.
+  std::vector<journal_lag> reported_lags(const replica&) const;
+  void add_journals(wire::services_info&, const replica&) const;
   void add_caches(wire::services_info&) const;
 
   context& ctx_;

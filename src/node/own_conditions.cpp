@@ -34,6 +34,7 @@ wire::conditions own_conditions::list() const {
   add_settings(all);
   k_.other_clusters.add_conditions(all);
   cursors_.add_conditions(all);
+  lags_.add_own_conditions(all);
   if (k_.ctx.held_back) all.push_back(*k_.ctx.held_back);
   if (const auto& obstacle = activity_.waits_for()) all.push_back(*obstacle);
   if (const auto trouble = plugins_.home_trouble(); !trouble.empty())

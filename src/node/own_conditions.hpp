@@ -7,6 +7,7 @@
 #include "kernel/kernel.hpp"
 #include "kernel/members/plugins.hpp"
 #include "node/activity.hpp"
+#include "node/journal_lags.hpp"
 #include "services/journals/shared_cursors.hpp"
 #include "services/messages/bus.hpp"
 #include "wire/conditions.hpp"
@@ -15,8 +16,9 @@ namespace coterie::engine {
 
 class own_conditions {
  public:
-  own_conditions(kernel& k, const plugins& p, const activity& a, const shared_cursors& c, const bus& b)
-      : k_(k), plugins_(p), activity_(a), cursors_(c), bus_(b) {}
+  own_conditions(kernel& k, const plugins& p, const activity& a, const shared_cursors& c, const journal_lags& l,
+                 const bus& b)
+      : k_(k), plugins_(p), activity_(a), cursors_(c), lags_(l), bus_(b) {}
 
   void chore();
   /// Returns the current conditions without their subject, the most important one first.
@@ -33,6 +35,7 @@ class own_conditions {
   const plugins& plugins_;
   const activity& activity_;
   const shared_cursors& cursors_;
+  const journal_lags& lags_;
   const bus& bus_;
   instant next_ = instant::min();
   std::bitset<10> was_unable_;  // One bit for each recent second in which the node could not commit.

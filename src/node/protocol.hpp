@@ -22,16 +22,23 @@
 
 namespace coterie::wire {
 
-/// How far a node has processed a journal, and how many entries follow.
+/// How far a cursor is behind its journal.
 struct node_cursor {
-  std::string node;
-  std::uint64_t id = 0, behind = 0;
+  std::string node;  ///< It is empty for the cursor of an instance.
+  std::uint64_t id = 0;
+  std::uint64_t behind = 0;  ///< The number of unprocessed entries, including those that have expired.
+  std::string instance{};    ///< It has the form APPLICATION/INSTANCE.
+  std::string consumer{};
+  milliseconds waited{0};  ///< The age of the oldest unprocessed entry. After a gap, it is the retention.
+  bool has_gap = false;
+  bool is_estimate = false;  ///< This concerns `behind`.
 };
 
 struct journal_info {
   std::string name;
   std::uint64_t retained = 0, last = 0;
-  std::vector<node_cursor> cursors;
+  std::vector<node_cursor> cursors;      ///< The default cursors of nodes.
+  std::vector<node_cursor> consumers{};  ///< The named consumers of nodes, and the cursors of instances.
 };
 
 struct node_cache {
@@ -43,10 +50,10 @@ struct node_cache {
 struct services_info {
   wall_time now;
   std::uint64_t jobs = 0, locks = 0, journals = 0, caches = 0;
-  std::vector<job_info> next_jobs;   ///< those that run, then those that are due soonest
-  std::vector<run_out> last_runs;    ///< that this node saw end, the newest first
-  std::vector<lock_info> top_locks;  ///< those with most waiters first
-  std::vector<journal_info> first_journals;
+  std::vector<job_info> next_jobs;             ///< those that run, then those that are due soonest
+  std::vector<run_out> last_runs;              ///< that this node saw end, the newest first
+  std::vector<lock_info> top_locks;            ///< those with most waiters first
+  std::vector<journal_info> first_journals;    ///< By name. If some are omitted, those with the worst lag are not.
   std::vector<node_cache> first_caches;        ///< in the order of their names
   std::map<std::string, std::uint64_t> heard;  ///< ms since a node said what its cursors and caches are
   std::vector<event_out> events;               ///< the last ones, oldest first
@@ -70,7 +77,18 @@ struct get_services {
   static constexpr operation traits() { return {access_mode::read, prerequisite::none, admitted::while_stopping}; }
 };
 
-using overview_requests = type_list<get_services>;
+/// Returns an overview that has only one journal, but all its cursors on this node and of instances.
+struct get_cursors {
+  std::string journal;
+
+  using response_type = services_info;
+  static constexpr operation traits() {
+    return {access_mode::read, prerequisite::formed_cluster, admitted::normally,
+            "the overview has the cursors that are furthest behind"};
+  }
+};
+
+using overview_requests = type_list<get_services, get_cursors>;
 template <listed_in<overview_requests> T>
 struct request_list<T> : overview_requests {};
 
@@ -80,6 +98,7 @@ struct services_question {};
 struct services_report {
   std::vector<journal_cursor> cursors;
   std::vector<cache_info> caches;
+  std::vector<journal_cursor> consumers{};
 };
 
 using overview_messages = type_list<services_question, services_report>;

@@ -63,11 +63,25 @@ json part(std::uint64_t total, json shown) { return {{"total", total}, {"shown",
 
 }  // namespace
 
+json to_json(const wire::node_cursor& c) {
+  const auto or_null = [](const std::string& name) { return name.empty() ? json() : json(name); };
+  return {{"node", or_null(c.node)},
+          {"instance", or_null(c.instance)},
+          {"consumer", or_null(c.consumer)},
+          {"cursor", c.id},
+          {"behind", c.behind},
+          {"estimated", c.is_estimate},
+          {"oldest_ms", c.waited.count()},
+          {"gap", c.has_gap}};
+}
+
 json to_json(const wire::journal_info& j) {
-  const auto cursor = [](const wire::node_cursor& c) {
-    return json{{"node", c.node}, {"cursor", c.id}, {"behind", c.behind}};
-  };
-  return {{"name", j.name}, {"retained", j.retained}, {"last", j.last}, {"nodes", array_of(j.cursors, cursor)}};
+  const auto cursor = [](const wire::node_cursor& c) { return to_json(c); };
+  return {{"name", j.name},
+          {"retained", j.retained},
+          {"last", j.last},
+          {"nodes", array_of(j.cursors, cursor)},
+          {"consumers", array_of(j.consumers, cursor)}};
 }
 
 json cluster(const wire::status_info& s, const wire::member_list& all, const wire::services_info& x) {

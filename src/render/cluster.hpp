@@ -6,13 +6,15 @@
 
 namespace coterie::wire {
 struct journal_info;
-}
+struct node_cursor;
+}  // namespace coterie::wire
 
 namespace coterie::render {
 
 json cluster(const wire::status_info&, const wire::member_list&, const wire::services_info&);
-/// Returns one of that document's journals.
+/// These return one of that document's journals, and one of a journal's cursors.
 json to_json(const wire::journal_info&);
+json to_json(const wire::node_cursor&);
 
 /// The page: HTML with all that it needs in it.
 extern const std::string_view page;

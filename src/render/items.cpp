@@ -38,6 +38,12 @@ void put_bytes(json& to, const std::string& name, const std::string& bytes) {
     to[name + "_hex"] = to_hex(as_bytes(bytes));
 }
 
+json stored_ids(std::uint64_t first, std::uint64_t last) {
+  auto ids = json::array();
+  for (auto id = first; id <= last; ++id) ids.push_back(id);
+  return ids;
+}
+
 json to_json(const wire::as_of& x) {
   return {{"index", x.index.value}, {"age_ms", x.age ? json(x.age->count()) : json(nullptr)}};
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <array>
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -14,6 +15,9 @@ namespace coterie::render {
 void put_bytes(json& to, const std::string& name, const std::string& bytes);
 /// Adds the field `instance`, unless it is empty.
 json with_instance(json, const std::string& instance);
+
+/// Lists the consecutive ids of one append.
+json stored_ids(std::uint64_t first, std::uint64_t last);
 
 json to_json(const wire::as_of&);
 json to_json(const wire::kv_info&, bool with_value);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <limits>
 #include <map>
+#include <optional>
 #include <set>
 #include <sstream>
 #include <string_view>
@@ -169,6 +170,25 @@ void add_condition_subjects(families& f, const wire::conditions& all) {
   }
 }
 
+// The other nodes' cursors are left to their own metrics, because their reports are as old as the previous scrape.
+void add_journal(families& f, const wire::journal_info& j, const std::string& node) {
+  std::optional<std::uint64_t> entries;
+  std::chrono::milliseconds waited{0};
+  for (const auto* list : {&j.cursors, &j.consumers})
+    for (const auto& c : *list) {
+      if (!c.node.empty() && c.node != node) continue;
+      entries = std::max(entries.value_or(0), c.behind);
+      waited = std::max(waited, c.waited);
+    }
+  if (!entries) return;
+  const labels l{{"journal", j.name}};
+  f.gauge("journal_lag_entries", "Most unprocessed entries of any cursor on this node or of an instance",
+          number(*entries), l);
+  f.gauge("journal_lag_seconds",
+          "Age of the oldest entry that a cursor on this node or of an instance has not processed",
+          seconds(waited).count(), l);
+}
+
 // Prometheus has a label `job` of its own.
 void add_job(families& f, const wire::job_success& j) {
   const labels l{{"job_id", j.id}};
@@ -258,6 +278,7 @@ std::string metrics(const wire::status_info& s, const wire::member_list& all, co
   // A restarted node first shows an older state, and Prometheus would take a lower total for a counter reset.
   if (s.has_recovered)
     for (const auto& q : services.queues) add_queue_totals(f, q);
+  for (const auto& j : services.first_journals) add_journal(f, j, s.node);
   if (services.measured) add_latencies(f, *services.measured);
   for (const auto& j : jobs) add_job(f, j);
   for (const auto& t : services.tokens) add_token(f, t);

@@ -76,6 +76,8 @@ inline constexpr auto condition_kinds = std::to_array<condition_kind>({
     {"job_failed", severity::warning, "job"},
     {"job_behind_hung_handler", severity::warning, "job"},
     {"index_failing", severity::warning, "node"},
+    {"journal_lag", severity::warning, "node"},
+    {"instance_journal_lag", severity::warning, "application"},
     {"shared_cursor", severity::warning, "node"},
     {"node_outdated", severity::warning, "node"},
     {"bootstrap_setting", severity::warning, "node"},
@@ -98,6 +100,7 @@ inline constexpr auto condition_kinds = std::to_array<condition_kind>({
     {"queue_paused", severity::notice, "queue"},
     {"job_without_runner", severity::notice, "job"},
     {"job_without_parent", severity::notice, "job"},
+    {"stopped_instance_lag", severity::notice, "application"},
     {"token_expiry", severity::notice, "token"},
 });
 

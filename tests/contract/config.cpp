@@ -65,6 +65,38 @@ TEST_CASE("it is there after a restart") {
   }
 }
 
+TEST_CASE("moving a cursor changes no config, and its journal keeps no cursor") {
+  temporary_directory home;
+  for (int i = 0; i < 2; ++i) {
+    const auto n = std::make_unique<node>(start_node("a", home, {}));
+    REQUIRE(n->wait_ready(patience));
+    auto stored = n->open_journal("number");
+    CHECK((stored.cursor() != 0) == (i == 1));
+    config<int> c(*n, "number");
+    CHECK(*c.get() == 2 * i);
+    CHECK(stored.cursor() == 0);
+    c.set(1);
+    stored.reset();
+    n->caches().flush_all();
+    CHECK(*c.get() == 1);
+    c.set(2);
+    CHECK(eventually([&] { return stored.cursor(); }, 0u));
+    c.close();
+    stored.reset();
+  }
+}
+
+TEST_CASE("a config finds its value behind many values of another schema") {
+  one_node w;
+  const settings large{{"text", std::string(60'000, 'x')}};
+  // This puts the value across the end of the first page of the whole journal.
+  w.n.open_journal("settings").append(std::vector<journal_item>(970, {"2 1 1", "00"}));
+  config<settings>(w.n, "settings").set(large);
+  for (int i = 0; i < 2; ++i) w.n.open_journal("settings").append(std::vector<journal_item>(10'000, {"2 1 1", "00"}));
+  w.n.caches().flush_all();
+  CHECK(*config<settings>(w.n, "settings").get() == large);
+}
+
 TEST_CASE("close() affects neither other handles, nor copies, nor the stored value") {
   one_node w;
   config<int> first(w.n, "number"), second(w.n, "number");

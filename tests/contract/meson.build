@@ -16,7 +16,7 @@ contracts = {
     'tag': 'timing',
     'cases': ['async', 'c_interface', 'c_journals', 'c_life_cycle',
       'cache_departures', 'cache_removal', 'cache_watch', 'caches', 'call_limits', 'callbacks', 'config', 'elections', 'health',
-      'index_feed', 'logged_exceptions', 'membership', 'messages', 'node_settings', 'outcomes', 'signal_masks'],
+      'index_feed', 'journal_gaps', 'logged_exceptions', 'membership', 'messages', 'node_settings', 'outcomes', 'signal_masks'],
     'apart': ['cache_options', 'instances', 'standard_names'], # One specializes a template; the others include Asio.
   },
   'queues': {'uses': api_dep, 'tag': 'timing', 'cases': ['queue_control', 'queue_history', 'queues']},

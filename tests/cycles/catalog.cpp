@@ -281,6 +281,7 @@ cycle_body short_lived_journal(quiet_node& n) {
     append(n, name, name);
     process(n, name, name);
     n.ask(wire::reset_journal{name, name});
+    n.ask(wire::skip_gap{name, name});
     n.ask(wire::remove_consumer{name, name});
     n.ask(wire::limit_messages{name, static_cast<std::uint32_t>(machine::limits().journal_message_points)});
     n.rest();
@@ -496,6 +497,17 @@ cycle_body client_cursor(quiet_node& n) {
   };
 }
 
+cycle_body removed_instance_cursor(quiet_node& n) {
+  return [&n](const std::string& name) {
+    client c(n, name);
+    c.write(wire::client_use_cursor{{"journal", "consumer"}, false, 1});
+    c.write(wire::client_close{});
+    for (const auto what : {machine::cursor_edit::skip_gap, machine::cursor_edit::remove})
+      n.ask(wire::edit_instance_cursor{{{"shop", name}, "journal", "consumer", what}});
+    n.rest();
+  };
+}
+
 cycle_body pruned_instance(quiet_node& n) {
   return [&n](const std::string& name) {
     client c(n, name);
@@ -554,6 +566,7 @@ std::vector<cycle> all_cycles() {
       {"client entry", client_entry, named},
       {"client run", client_run, unnamed, listed_runs},
       {"client cursor", client_cursor},
+      {"removed cursor of an instance", removed_instance_cursor, named, cursor_histories},
       {"pruned instance", pruned_instance, named, cursor_histories},
   };
 }

@@ -17,7 +17,8 @@ STALE = "stale"
 # The rules must treat a code that they do not know, such as `future`, by its severity.
 KINDS = {"no_quorum": ("critical", "node"), "sole_voter_down": ("critical", "node"), "future": ("critical", "node"),
          "member_unreachable": ("warning", "node"), "disk_full": ("warning", "node"), "dead_letters": ("warning", "queue"),
-         "unencrypted": ("warning", "cluster"), "queue_paused": ("notice", "queue")}
+         "unencrypted": ("warning", "cluster"), "queue_paused": ("notice", "queue"),
+         "journal_lag": ("warning", "node"), "instance_journal_lag": ("warning", "application"), "stopped_instance_lag": ("notice", "application")}
 
 
 @dataclasses.dataclass
@@ -82,6 +83,9 @@ SCENARIOS = [
     Scenario("all targets have disappeared", ["CoterieAllNodesDown critical"], removed="abc"),
     Scenario("one of two clusters is down", [*node_down("xyz"), "CoterieAllNodesDown critical cluster=bank"], down="xyz", clusters=TWO_CLUSTERS),
     Scenario("one of two clusters is decommissioned", [], removed="xyz", clusters=TWO_CLUSTERS),
+    Scenario("journal consumers are behind", [*about("journal_lag", "b"), *about("instance_journal_lag", "shop")],
+             {node: condition("journal_lag", "b") | condition("instance_journal_lag", "shop") | condition("stopped_instance_lag", "crm")
+              for node in "abc"}),
     Scenario("a notice", [], {node: condition("queue_paused", "mail") for node in "abc"}),
     Scenario("a warning on every node", about("dead_letters", "mail", "sms"), {node: condition("dead_letters", "mail", "sms") for node in "abc"}),
     Scenario("a warning without a subject", about("unencrypted", ""), {node: condition("unencrypted", "") for node in "abc"}),

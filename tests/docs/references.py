@@ -43,7 +43,8 @@ def pages_from_node(folder: pathlib.Path) -> dict[str, str]:
         nodes.start("b")
         nodes.start("c")
         nodes.all_ready()
-        for command in ("queue add mail welcome ada", "job add report --every 1h --runner report", "token add web --role read --ttl 90d"):
+        for command in ("queue add mail welcome ada", "job add report --every 1h --runner report", "token add web --role read --ttl 90d",
+                        "journal append orders created 17", "journal reset orders"):
             nodes.must("a", *command.split())
         openapi = fetch("--unix-socket", folder / "a/api.sock", "http://localhost/v1/openapi.json")
         metrics = eventually(lambda: metrics_page(address))

@@ -96,7 +96,7 @@ def consumers(c):
     check("ready again", c.all_ready())
     l = c.json("b", "journal", "consumers", "orders")
     check("consumers lists them, also after a restart", [(x["name"], x["count"]) for x in l] == [("index", 0), ("mail", total - 2)], l)
-    check("another node has its own", c.json("a", "journal", "consumers", "orders") == [])
+    check("they belong to their node", eventually(lambda: [x["node"] for x in c.json("a", "journal", "consumers", "orders")] == ["b", "b"]))
     check("consumers --remove", c.run("b", "journal", "consumers", "orders", "--remove", "mail")[0] == 0 and count("--consumer", "mail") == total)
     status, _, errors = c.run("b", "journal", "consumers", "orders", "--remove", "mail")
     check("which is there no more", status == 1 and "no consumer mail" in errors, errors)
@@ -151,7 +151,7 @@ def listing(c):
     for number in range(199):
         assert api("POST", f"journals/more{number}", "m", type="t").status < 300
     status, out, errors = c.run("a", "journal", "list")
-    check("list says when it omits journals", (status, len(out.splitlines())) == (0, 201) and "first 200 of 201" in errors, errors)
+    check("list says when it omits journals", (status, len(out.splitlines())) == (0, 201) and "only 200 of 201" in errors, errors)
 
 
 def main():

@@ -44,6 +44,7 @@ scripts = [
   'job_definitions.py',
   'job_orders.py',
   'job_output.py',
+  'journal_lag.py',
   'journals.py',
   'keys.py',
   'kv.py',

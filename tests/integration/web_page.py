@@ -90,6 +90,9 @@ def calm(b, at):
           and max(marks["past"]) <= marks["now"] <= min(marks["next"]) + 1, marks)
     check("locks have their holder and waiters", rows(b, "locks")["shop.deploy"][1:] == ["b", "deploy 2026.51", "8 840", "14 s", "3"], rows(b, "locks"))
     check("journals have each node's lag", rows(b, "journals")["shop.orders"][3:] == ["0", "0", "0", "12", "0"], rows(b, "journals"))
+    consumers = b.run("[...document.querySelectorAll('.consumers tbody tr')].map(r => [...r.cells].slice(0, 4).map(c => c.innerText.trim()))")
+    check("named consumers and instances have their lag, the oldest first",
+          consumers == [["shop.audit", "mail", "a", "7 (gap)"], ["shop.audit", "index", "store/web-1", "~40"]], consumers)
     check("instances have their state and what they hold",
           rows(b, "instances")["store/web-1"][1:] == ["active", "10.0.1.1:8080", "zone=eu-1", "shop.deploy", "4", "1"], rows(b, "instances"))
     check("caches have what each node got and sent", rows(b, "caches")["prices"][1] == "911 / 8", rows(b, "caches"))

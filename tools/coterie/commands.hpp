@@ -298,7 +298,7 @@ inline constexpr ms default_drain_timeout{5'000};
 struct journal_process_options {
   std::string name;
   std::uint32_t max = 100;
-  bool follow = false;
+  bool follow = false, skip_gaps = false;
   ms drain_timeout = default_drain_timeout;
   std::string consumer;  ///< whose cursor moves; empty = the node's, here and below
   std::vector<std::string> command;
@@ -312,12 +312,19 @@ int journal_count(const common&, const std::string& name, const stale_options&, 
 int journal_reset(const common&, const std::string& name, const std::string& consumer);
 /// What comes after an id: wire::read_journal::after.
 int journal_follow(const common&, const std::string& name, std::uint64_t after);
-/// Lists them, or forgets one.
-int journal_consumers(const common&, const std::string& name, const std::string& remove);
 int journal_allow(const common&, const std::string& name, std::uint32_t characters);
-int journal_list(const common&);
 int journal_set(const common&, const std::string& name, ms retention);
 int journal_process(const common&, const journal_process_options&);
+
+// ---- journal_cursors.cpp
+/// An empty consumer means the default cursor, and an empty instance means the node.
+struct cursor_name {
+  std::string journal, consumer, instance;
+};
+int journal_list(const common&);
+int journal_consumers(const common&, const std::string& name);
+int journal_remove_cursor(const common&, const cursor_name&);
+int journal_skip_gap(const common&, const cursor_name&);
 
 // ---- queues and keys: see commands/queue.hpp, commands/queue_entries.hpp and commands/kv.hpp
 

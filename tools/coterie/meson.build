@@ -32,6 +32,7 @@ sources = files(
   'commands/job_arguments.cpp',
   'commands/job_orders.cpp',
   'commands/journal.cpp',
+  'commands/journal_cursors.cpp',
   'commands/key.cpp',
   'commands/kv.cpp',
   'commands/line_import.cpp',

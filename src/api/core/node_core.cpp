@@ -134,11 +134,9 @@ result<std::filesystem::path> node_core::folder(shared_folder f) {
   return shared_->folder(f, folder_patience);
 }
 
-const void* node_core::mark_of(std::string_view journal) {
+node_core::cursor_use& node_core::use_of(const std::string& journal, const std::string& consumer) {
   const std::scoped_lock lock(lists_mutex_);
-  auto it = marks_.find(journal);
-  if (it == marks_.end()) it = marks_.emplace(journal).first;
-  return &*it;
+  return cursor_uses_[{journal, consumer}];
 }
 
 void node_core::add_worker_threads(std::int64_t more) noexcept {

@@ -4,12 +4,12 @@
 
 #include <atomic>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <set>
 #include <string>
-#include <string_view>
+#include <utility>
 #include <vector>
 
 #include "api/core/calls.hpp"
@@ -70,8 +70,11 @@ class node_core : public std::enable_shared_from_this<node_core> {
   void add_worker_threads(std::int64_t more) noexcept;
   result<std::filesystem::path> folder(local_folder);
   result<std::filesystem::path> folder(shared_folder);
-  /// Where a thread is said to process this journal of this node.
-  const void* mark_of(std::string_view journal);
+  /// What this process knows of one of the node's journal cursors. Its address marks a thread that uses the cursor.
+  struct cursor_use {
+    std::atomic<std::uint64_t> reported_gap = 0;  ///< The last id of the gap that the next call passes, or 0.
+  };
+  cursor_use& use_of(const std::string& journal, const std::string& consumer);
 
   // ---- the end
   /// `f` is called when the node ends, with nothing of it running any more.
@@ -105,7 +108,7 @@ class node_core : public std::enable_shared_from_this<node_core> {
   std::atomic<bool> ended_ = false, finished_ = false, abandoned_ = false;
   std::mutex lists_mutex_;
   std::vector<std::function<void()>> closers_;
-  std::set<std::string, std::less<>> marks_;
+  std::map<std::pair<std::string, std::string>, cursor_use> cursor_uses_;
   std::int64_t worker_threads_ = 0;
 };
 

@@ -106,13 +106,18 @@ std::string work::ticket(std::uint64_t number) const { return fmt::format("{}.{}
 void work::say_ready() { x.say({{"type", "ready"}, {"ticket", ticket(0)}}); }
 
 void work::give(std::uint64_t number, piece p, const char* kind, json what, session_epoch under) {
-  p.began = x.all.node.now().wall;
   p.has_lease = bool(under);
-  out_.emplace(number, std::move(p));
   if (under) epoch_ = under;
-  json line{{"type", "work"}, {"ticket", ticket(number)}};
+  json line{{"type", "work"}, {"ticket", nullptr}};
   line[kind] = std::move(what);
   if (under) add_validity(line);
+  give_line(number, std::move(p), std::move(line));
+}
+
+void work::give_line(std::uint64_t number, piece p, json line) {
+  p.began = x.all.node.now().wall;
+  out_.emplace(number, std::move(p));
+  line["ticket"] = ticket(number);
   x.say(line);
 }
 

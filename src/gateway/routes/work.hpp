@@ -42,7 +42,7 @@ class work : public activity {
     std::string of{};      ///< its job
     std::uint64_t upto{};  ///< the last id of its batch
     wall_time began{};
-    bool has_lease = false, is_stopped = false;
+    bool has_lease = false, is_stopped = false, is_gap = false;
   };
 
   virtual wire::request on_result(std::uint64_t number, const piece&, const work_result&) = 0;
@@ -55,6 +55,8 @@ class work : public activity {
   void say_ready();
   /// `under`: the lease that it ends with; zero = none.
   void give(std::uint64_t number, piece, const char* kind, json what, session_epoch under = {});
+  /// Sends a line of another type that needs a result too.
+  void give_line(std::uint64_t number, piece, json line);
   void say_stop(std::uint64_t number);
   void no_more_comes();
   /// The client believes that long in what it has.

@@ -168,12 +168,26 @@ class answerer final : public work {
   bool is_ended_ = false;
 };
 
+/// This is a header because a 1.3.0 node ignores it, whereas it would refuse an unknown parameter.
+wire::on_gap gap_rule_in(const request& r) {
+  const auto value = r.gaps.value_or("skip");
+  if (value != "acknowledge" && value != "skip") refuse(errc::bad_argument, "Coterie-Gaps must be acknowledge or skip");
+  return value == "skip" ? wire::on_gap::pass : wire::on_gap::deliver;
+}
+
+json gap_line(std::uint64_t first_lost, std::uint64_t first_available) {
+  return {{"type", "gap"},
+          {"first", std::min(first_lost, first_available)},
+          {"last", wire::last_of_gap(first_lost, first_available)}};
+}
+
 class journal_consumer final : public work {
  public:
   explicit journal_consumer(exchange& of)
       : work(of, false),
         consumer_(x.query.text("consumer")),
         most_(x.limit()),
+        on_gap_(gap_rule_in(x.asked)),
         pause_(x.all, x.guarded([this] { begin(); })) {
     if (consumer_.empty()) refuse(errc::bad_name, "'consumer' is empty: specify a consumer name");
     x.follow(wire::watch_journal{x.name, consumer_, x.client_id()}, [this](const wire::response& r, bool) {
@@ -188,11 +202,13 @@ class journal_consumer final : public work {
   void begin() {
     is_busy_ = std::exchange(has_news_, false) && !is_ended_;
     if (!is_busy_) return;
-    x.follow(wire::begin_process{x.name, most_, consumer_}, [this](const wire::response& r, bool last) {
+    x.follow(wire::begin_process{x.name, most_, consumer_, on_gap_}, [this](const wire::response& r, bool last) {
       const auto* f = get_if<failure>(&r);
       if (f != nullptr && f->code != errc::retention_gap) return x.fail(*f);
-      if (f != nullptr)
-        x.say({{"type", "gap"}, {"first", std::min(f->first, f->second)}, {"last", std::max(f->first, f->second) - 1}});
+      if (f != nullptr) x.say(gap_line(f->first, f->second));
+      if (const auto* gap = get_if<wire::journal_gap>(&r))
+        return give_line(gap->token, {.upto = wire::last_of_gap(gap->first_lost, gap->first_available), .is_gap = true},
+                         gap_line(gap->first_lost, gap->first_available));
       const auto* batch = get_if<wire::entries>(&r);
       if (batch != nullptr && !batch->list.empty()) return on_batch(*batch);
       has_news_ = has_news_ || batch == nullptr;
@@ -209,7 +225,8 @@ class journal_consumer final : public work {
   wire::request on_result(std::uint64_t token, const piece& p, const work_result& r) override {
     const bool is_done = r.what == result_kind::done;
     pause_next_ = r.pause.value_or(is_done ? 0s : 1s);
-    return wire::end_process{x.name, token, r.upto.value_or(is_done ? p.upto : 0), consumer_};
+    const auto upto = r.upto.value_or(is_done ? p.upto : 0);
+    return wire::end_process{x.name, token, p.is_gap ? std::min(upto, p.upto) : upto, consumer_};
   }
 
   void on_enough() override {
@@ -219,6 +236,7 @@ class journal_consumer final : public work {
 
   const std::string consumer_;
   const std::uint32_t most_;
+  const wire::on_gap on_gap_;
   milliseconds pause_next_{0};
   bool has_news_ = false, is_busy_ = false, is_ended_ = false;  // busy: from asking for a batch to the pause's end
   alarm pause_;
@@ -246,7 +264,7 @@ std::span<const route> worker_routes() {
        .body_goes_on = true},
       {.method = "POST", .path = "work/journals/", .needs = role::write, .serve = work_on_journal,
        .help = "Consume a journal in batches. This node stores the consumer's position.",
-       .options = "consumer limit client", .required = "consumer", .body = "result",
+       .options = "consumer limit client Coterie-Gaps", .required = "consumer", .body = "result",
        .lines = "ready_line work_line gap_line refused_line",
        .body_goes_on = true},
   };

@@ -45,11 +45,8 @@ write_plan respond_done() {
 write_plan respond_with_ids(std::uint64_t count) {
   const auto respond = [count](const committed_write& w) {
     if (!w.answer.ids.empty()) return wire::appended{w.answer.ids, duplicates_in(w.answer)};
-    // A client that reuses a sequence number gets the stored answer of another command.
-    const auto& max = w.state.max();
-    const auto wanted = std::min<std::uint64_t>(count, max.items_per_append + max.items_per_add);
     wire::appended out;
-    for (auto id = w.answer.value + w.first_item; id <= w.answer.value2 && out.ids.size() < wanted; ++id)
+    for (auto id = w.answer.value + w.first_item; id <= w.answer.value2 && out.ids.size() < count; ++id)
       out.ids.push_back(id);
     return out;
   };

@@ -13,6 +13,7 @@ using import "/clients.capnp".CloseClient;
 using import "/clients.capnp".InstanceId;
 using import "/clients.capnp".OpenClient;
 using import "/clients.capnp".PassivateInstance;
+using import "/clients.capnp".EditCursor;
 using import "/clients.capnp".PruneInstances;
 using import "/clients.capnp".UpdateClient;
 using import "/clients.capnp".UseCursor;
@@ -159,6 +160,8 @@ struct Request $C.variant("wire") {
     beginProcess :group {
       journal @30 :Text $C.name;
       max @31 :UInt32;
+      onGap @235 :UInt8 $C.last("deliver");
+      handledGap @236 :UInt64;
     }
     endProcess :group {
       journal @32 :Text $C.name;
@@ -169,6 +172,7 @@ struct Request $C.variant("wire") {
     watchJournal :group {
       journal @36 :Text $C.name;
       clientId @166 :Text $C.name $C.omitEmpty;
+      forConfig @237 :Bool;
     }
     keepJournal :group {
       journal @37 :Text $C.name;
@@ -429,6 +433,9 @@ struct Request $C.variant("wire") {
     getComparison @227 :Void;
     pruneInstances @232 :PruneInstances $C.member("selection");
     getBriefStatus @234 :Void;
+    skipGap @238 :Text $C.name $C.member("journal");
+    editInstanceCursor @239 :EditCursor $C.member("edit");
+    getCursors @240 :Text $C.name $C.member("journal");
   }
 }
 
@@ -562,12 +569,18 @@ struct JournalInfo {
   retained @1 :UInt64;
   last @2 :UInt64;
   cursors @3 :List(NodeCursor);
+  consumers @4 :List(NodeCursor);
 }
 
 struct NodeCursor {
   node @0 :Text;
   id @1 :UInt64;
   behind @2 :UInt64;
+  instance @3 :Text $C.omitEmpty;
+  consumer @4 :Text $C.omitEmpty;
+  waited @5 :Int64;
+  hasGap @6 :Bool;
+  isEstimate @7 :Bool;
 }
 
 struct NodeCache {
@@ -868,5 +881,10 @@ struct Response $C.variant("wire") {
     instanceState @147 :Bool $C.member("passive");
     comparisonInfo @155 :ComparisonInfo;
     messageGap @157 :Void;  # listen with gaps
+    journalGap :group {  # beginProcess
+      token @158 :UInt64;
+      firstLost @159 :UInt64;
+      firstAvailable @160 :UInt64;
+    }
   }
 }

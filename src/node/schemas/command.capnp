@@ -6,6 +6,7 @@ using C = import "/codec.capnp";
 using import "/clients.capnp".CloseClient;
 using import "/clients.capnp".OpenClient;
 using import "/clients.capnp".PassivateInstance;
+using import "/clients.capnp".EditCursor;
 using import "/clients.capnp".PruneInstances;
 using import "/clients.capnp".UpdateClient;
 using import "/clients.capnp".UseCursor;
@@ -234,6 +235,7 @@ struct Command $C.variant("machine") {
     queueSetDelivery @117 :QueueSetDelivery;
     journalOwnRange @118 :UInt64 $C.member("start");
     pruneInstances @122 :PruneInstances $C.since("pruned_instances");
+    editCursor @125 :EditCursor $C.since("edited_cursors");
   }
 }
 

@@ -16,6 +16,11 @@ result<void> check_instance(const instance_id& id) {
   return check_name("instance", id.name);
 }
 
+result<void> check_cursor(std::string_view journal, std::string_view consumer) {
+  if (const auto r = check_journal(journal); !r) return r;
+  return consumer.empty() ? result<void>() : check_journal(consumer, "consumer");
+}
+
 struct client_checker {
   const limits& max;
 
@@ -40,9 +45,10 @@ struct client_checker {
     if (c.unused_for < milliseconds(0)) return fail(errc::bad_argument, "the time without use must not be negative");
     return c.application.empty() ? result<void>() : check_name("application", c.application);
   }
-  result<void> operator()(const use_cursor& c) const {
-    if (const auto r = check_journal(c.journal); !r) return r;
-    return c.consumer.empty() ? result<void>() : check_journal(c.consumer, "consumer");
+  result<void> operator()(const use_cursor& c) const { return check_cursor(c.journal, c.consumer); }
+  result<void> operator()(const edit_cursor& c) const {
+    if (const auto r = check_instance(c.instance); !r) return r;
+    return check_cursor(c.journal, c.consumer);
   }
 };
 

@@ -166,7 +166,7 @@ answer client_table::apply(turn& t, const prune_instances& c) {
   for (auto it = instances_.begin(); it != instances_.end();) {
     auto& [id, instance] = *it;
     const bool is_pruned = (c.application.empty() || id.application == c.application) && !instance.cursors.empty() &&
-                           std::ranges::all_of(instance.cursors, is_unused) && sessions_of(id).empty();
+                           std::ranges::all_of(instance.cursors, is_unused) && !has_session(id);
     if (is_pruned) {
       ++count;
       instance.cursors.clear();
@@ -215,10 +215,8 @@ void client_table::refresh_activity(turn& t, std::vector<session_epoch> epochs) 
   for (const auto epoch : epochs) t.state.notify_activity(t, epoch, t.who.session(epoch)->active);
 }
 
-answer client_table::apply(turn& t, const use_cursor& c) {
-  const auto& journals = journals_in(t.state).all();
-  const auto journal = journals.find(c.journal);
-  return use(t, c, journal == journals.end() ? nullptr : &journal->second);
-}
+answer client_table::apply(turn& t, const use_cursor& c) { return use(t, c, journals_in(t.state).find(c.journal)); }
+
+answer client_table::apply(turn& t, const edit_cursor& c) { return edit(c, journals_in(t.state).find(c.journal)); }
 
 }  // namespace coterie::machine

@@ -184,6 +184,13 @@ struct ClientInfo {
   runs @13 :UInt64;
 }
 
+struct EditCursor {
+  instance @0 :InstanceId $C.since("edited_cursors");
+  journal @1 :Text $C.name $C.since("edited_cursors");
+  consumer @2 :Text $C.name $C.since("edited_cursors");
+  what @3 :UInt8 $C.last("skip_gap") $C.since("edited_cursors");
+}
+
 struct PruneInstances {
   application @0 :Text $C.name $C.since("pruned_instances");
   unusedFor @1 :Int64 $C.since("pruned_instances");

@@ -76,6 +76,11 @@ std::vector<session_epoch> client_table::sessions_of(const instance_id& id) cons
   return out;
 }
 
+bool client_table::has_session(const instance_id& id) const {
+  const auto it = by_instance_.lower_bound({id, {}});
+  return it != by_instance_.end() && it->first == id;
+}
+
 bool client_table::is_revoked(session_epoch epoch) const {
   const auto* client = find(epoch);
   return client != nullptr && client->revoked;
@@ -226,6 +231,28 @@ answer client_table::use(const turn& t, const use_cursor& c, const journal_recor
   cursor->used = t.lived;
   changed_instances_.mark(client->instance);
   return done(cursor->position, journal != nullptr ? journal->trimmed_for(cursor->position) : 0);
+}
+
+answer client_table::edit(const edit_cursor& c, const journal_record* journal) {
+  const auto known = instances_.find(c.instance);
+  auto* cursor = known == instances_.end() ? nullptr : cursor_in(known->second, c.journal, c.consumer);
+  if (cursor == nullptr)
+    return refuse(errc::not_found,
+                  fmt::format("the instance '{}/{}' has no such cursor: see coterie journal consumers {}",
+                              c.instance.application, c.instance.name, c.journal));
+  if (cursor->holder)
+    return refuse(errc::held, fmt::format("the instance '{}/{}' is processing the journal '{}' in session {}: stop its "
+                                          "consumer first, or wait until that session ends",
+                                          c.instance.application, c.instance.name, c.journal, cursor->holder.value));
+  changed_instances_.mark(c.instance);
+  if (c.what == cursor_edit::skip_gap) {
+    if (journal != nullptr) cursor->position = std::max(cursor->position, journal->trimmed_for(cursor->position));
+    return done();
+  }
+  auto& cursors = known->second.cursors;
+  cursors.erase(cursors.begin() + (cursor - cursors.data()));
+  if (cursors.empty() && !known->second.passive) instances_.erase(known);
+  return done();
 }
 
 // ---- storage -------------------------------------------------------------------------------------------------------

@@ -22,12 +22,14 @@ class client_table final : public service_state, public client_authority {
   using happenings = client_happenings;
 
   const std::map<session_epoch, client_record>& all() const { return clients_; }
+  const std::map<instance_id, instance_record>& instances() const { return instances_; }
   const client_record* find(session_epoch) const;
   /// Returns null unless the session exists and the header's credential may use it.
   const client_record* find(const client_header&) const;
   /// Returns the open session that has this key, or zero.
   session_epoch with_key(std::uint64_t key) const;
   std::vector<session_epoch> sessions_of(const instance_id&) const;
+  bool has_session(const instance_id&) const;
   std::vector<session_epoch> opened_with(std::uint64_t credential) const;
   std::size_t most_sessions_of_a_token() const;
   /// Returns the number of named instances that could not be dropped to make room for new ones.
@@ -46,6 +48,7 @@ class client_table final : public service_state, public client_authority {
   answer set_passive(const turn&, const passivate_instance&);
   /// `journal` is null if it has never had an entry.
   answer use(const turn&, const use_cursor&, const journal_record* journal);
+  answer edit(const edit_cursor&, const journal_record* journal);
 
   void restore(const client_record&);
   void restore(const instance_record& r) { instances_[r.id] = r; }
@@ -77,6 +80,7 @@ class client_table final : public service_state, public client_authority {
   answer apply(turn&, const passivate_instance&);
   answer apply(turn&, const use_cursor&);
   answer apply(turn&, const prune_instances&);
+  answer apply(turn&, const edit_cursor&);
   void end_client(turn&, session_epoch, client_change, const std::vector<std::uint64_t>* started);
   void revoke(turn&, const std::vector<session_epoch>&);
   void refresh_activity(turn&, std::vector<session_epoch>);

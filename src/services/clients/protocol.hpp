@@ -291,11 +291,21 @@ struct prune_instances {
   }
 };
 
+struct edit_instance_cursor {
+  machine::edit_cursor edit;
+
+  using response_type = done;
+  static constexpr operation traits() {
+    return operation(access_mode::write, prerequisite::log, admitted::normally, "it is an operator's remedy for a lag")
+        .from_level(level_with::edited_cursors);
+  }
+};
+
 using client_requests =
     type_list<client_open, client_renew, client_poll, client_close, client_update, client_acquire, client_release,
               client_work, client_results, client_runner, client_finish, client_use_cursor, client_get_cursor,
               list_clients, watch_clients, set_instance_state, revoke_session, get_instance_cursor, client_exited,
-              get_instance_state, prune_instances>;
+              get_instance_state, prune_instances, edit_instance_cursor>;
 template <listed_in<client_requests> T>
 struct request_list<T> : client_requests {};
 

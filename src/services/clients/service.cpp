@@ -92,6 +92,7 @@ void client_service::on_call(const admitted_call& c, wire::request& r) {
                [&](wire::watch_clients& x) { lists.watch(c.id, x); },
                [&](wire::set_instance_state& x) { submit(x.change); },
                [&](wire::revoke_session& x) { submit(machine::revoke_client{x.session}); },
+               [&](wire::edit_instance_cursor& x) { submit(std::move(x.edit)); },
                [&](wire::prune_instances& x) {
                  const auto respond = [](const committed_write& w) { return wire::instances_pruned{w.answer.value}; };
                  k.submit(c, std::move(x.selection), {respond});

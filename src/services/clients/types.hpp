@@ -85,6 +85,18 @@ struct use_cursor {
   }
 };
 
+enum class cursor_edit : std::uint8_t { remove, skip_gap };
+
+/// An operator's change of an instance's cursor. It is refused while a session holds the cursor.
+struct edit_cursor {
+  instance_id instance;
+  std::string journal, consumer;
+  cursor_edit what = cursor_edit::remove;
+  static constexpr command_traits traits() {
+    return {level_with::edited_cursors, sender::any_node, effect::changes_data, resubmit::if_asked, own_entry};
+  }
+};
+
 /// Drops the cursors of the named instances that have no session, and have not used any cursor for some time. The
 /// answer's value is the number of those instances.
 struct prune_instances {
@@ -95,8 +107,8 @@ struct prune_instances {
   }
 };
 
-using client_commands =
-    type_list<open_client, close_client, update_client, revoke_client, passivate_instance, use_cursor, prune_instances>;
+using client_commands = type_list<open_client, close_client, update_client, revoke_client, passivate_instance,
+                                  use_cursor, prune_instances, edit_cursor>;
 template <listed_in<client_commands> T>
 struct command_list<T> : client_commands {};
 result<void> check(client_commands, const command_body&, const limits&);

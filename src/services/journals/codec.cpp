@@ -60,10 +60,12 @@ void put(JournalKey::Builder b, const machine::journal_key& v) {
   b.setFirst(v.first);
   b.setLast(v.last);
   b.setStored(v.stored.value);
+  b.setAutomatic(v.automatic);
 }
 
 machine::journal_key get(JournalKey::Reader r) {
-  return {get_text(r.getJournal()), get_text(r.getKey()), r.getFirst(), r.getLast(), log_index(r.getStored())};
+  return {get_text(r.getJournal()), get_text(r.getKey()), r.getFirst(), r.getLast(),
+          log_index(r.getStored()), r.getAutomatic()};
 }
 
 void put(JournalBlock::Builder b, const machine::journal_block& v) {

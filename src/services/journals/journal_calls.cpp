@@ -19,18 +19,19 @@ namespace {
 constexpr std::size_t batch_bytes = 8u << 20;
 constexpr std::size_t max_callers = 1'000, max_consumers = 1'000;
 constexpr std::size_t first_blocks = 2;  // then as many as these let expect
+constexpr std::uint64_t whole_gap = ~0ull;
 
 std::string_view journal_of(std::string_view place) { return place.substr(0, place.find('/')); }
 bool is_named(std::string_view place) { return place.find('/') != place.npos; }
 
-const machine::journal_record* record_of(std::string_view journal, const machine::machine& m) {
-  const auto j = journals_in(m).all().find(journal);
-  return j == journals_in(m).all().end() ? nullptr : &j->second;
+failure no_cursor(const std::string& journal, const std::string& consumer) {
+  return {errc::not_found, fmt::format("the journal {} has no {} on this node", journal,
+                                       consumer.empty() ? "default cursor" : "consumer " + consumer)};
 }
 
 /// Returns the id of the journal's last entry. For an index, a missing journal may be any of the removed ones.
 std::uint64_t last_for(const wire::read_journal& r, const machine::machine& m) {
-  if (const auto* j = record_of(r.journal, m)) return j->last;
+  if (const auto* j = journals_in(m).find(r.journal)) return j->last;
   return r.for_index ? m.globals().removed.last_journal_id : 0;
 }
 
@@ -63,11 +64,9 @@ result<std::string> journal_calls::place_of(const std::string& journal, const st
   return journal + "/" + consumer;
 }
 
-std::vector<wire::journal_cursor> journal_calls::cursors(std::size_t max) const {
-  std::vector<wire::journal_cursor> r;
-  for (auto c = cursors_.begin(); c != cursors_.end() && r.size() < max; ++c)
-    if (!is_named(c->first)) r.push_back({c->first, c->second.id, c->second.ordinal});
-  return r;
+std::pair<std::string_view, std::string_view> journal_calls::parts_of(std::string_view place) {
+  const auto journal = journal_of(place);
+  return {journal, place.substr(std::min(journal.size() + 1, place.size()))};
 }
 
 cursor journal_calls::at(std::string_view place) const {
@@ -79,9 +78,9 @@ std::uint64_t journal_calls::left(std::string_view place, const machine::journal
   return j == nullptr ? 0 : std::min(j->count, j->total - std::min(at(place).ordinal, j->total));
 }
 
-bool journal_calls::is_ahead(const wire::begin_process& b, const machine::machine& m) const {
-  const auto place = place_of(b.journal, b.consumer);
-  const auto* j = record_of(b.journal, m);
+bool journal_calls::is_ahead(const std::string& journal, const std::string& consumer, const machine::machine& m) const {
+  const auto place = place_of(journal, consumer);
+  const auto* j = journals_in(m).find(journal);
   return place && at(*place).id > (j == nullptr ? 0 : j->last);
 }
 
@@ -92,7 +91,7 @@ bool journal_calls::is_ahead(const wire::read_journal& r, const machine::machine
 // ---- reading -------------------------------------------------------------------------------------------------------
 
 void journal_calls::read_entries(reading r, replica& rep) {
-  const auto* j = record_of(r.journal, rep.machine());
+  const auto* j = journals_in(rep.machine()).find(r.journal);
   // The oldest block may hold entries that were removed.
   if (j != nullptr) {
     r.trimmed = j->trimmed;
@@ -150,7 +149,7 @@ void journal_calls::peek(call_id id, const wire::peek_journal& p, const wire::as
 void journal_calls::count(call_id id, const wire::count_journal& c, const wire::as_of& now, const replica& rep) {
   const auto place = place_of(c.journal, c.consumer);
   if (!place) return ctx_.reply(id, place.error());
-  const auto* j = record_of(c.journal, rep.machine());
+  const auto* j = journals_in(rep.machine()).find(c.journal);
   ctx_.reply(id, wire::journal_counts{left(*place, j), j == nullptr ? 0 : j->count, at(*place).id, now,
                                       j == nullptr ? 0 : j->last, machine::own_range_of(ctx_.cluster)});
 }
@@ -158,7 +157,7 @@ void journal_calls::count(call_id id, const wire::count_journal& c, const wire::
 void journal_calls::read(call_id id, wire::read_journal r, replica& rep) {
   if (auto ok = machine::check_journal(r.journal); !ok) return ctx_.reply(id, ok.error());
   if (r.max < 1 || r.max > 10'000) return ctx_.refuse(id, errc::limit, "the batch size must be 1 to 10000 entries");
-  const auto* j = record_of(r.journal, rep.machine());
+  const auto* j = journals_in(rep.machine()).find(r.journal);
   const auto last = last_for(r, rep.machine());
   const auto requested = r.after == wire::from_now ? 0 : r.after;
   const auto end = end_for(r, rep.machine());
@@ -210,80 +209,84 @@ void journal_calls::begin(call_id id, const wire::begin_process& b, replica& rep
   if (b.max < 1 || b.max > 10'000) return ctx_.refuse(id, errc::limit, "the batch size must be 1 to 10000 entries");
   if (!has_room(id, *place)) return;
   auto& q = queues_[*place];
-  if (!q.now) return start(*place, id, b.max, rep);
   if (q.waiting.size() >= max_callers)
     return ctx_.refuse(
         id, errc::limit,
         fmt::format("{} callers are already waiting to process {}, which is the limit", max_callers, *place));
-  q.waiting.emplace_back(id, b.max);
+  q.waiting.emplace_back(id, b);
+  if (!q.now) next(*place, rep);
 }
 
-std::optional<failure> journal_calls::gap(const std::string& place, const machine::machine& m) {
+bool journal_calls::is_unused(call_id id, const std::string& place) {
+  if (!queues_.contains(place)) return true;
+  ctx_.refuse(id, errc::unavailable, fmt::format("the consumer {} is processing entries: stop it first", place));
+  return false;
+}
+
+// A new cursor starts at the oldest retained entry, so it has no gap.
+std::optional<cursor_gap> journal_calls::gap_at(const std::string& place, const machine::machine& m) const {
   const auto it = cursors_.find(place);
-  if (it == cursors_.end()) return std::nullopt;  // who is new begins at the oldest retained entry
-  const auto& c = it->second;
-  const auto journal = journal_of(place);
-  const auto* j = record_of(journal, m);
-  const std::uint64_t total = j == nullptr ? 0 : j->total;
-  const std::uint64_t last = j == nullptr ? 0 : j->last;
-  const std::uint64_t gone = j == nullptr ? 0 : total - j->count;
-  const std::uint64_t first = j != nullptr && j->count > 0 ? j->first : last + 1;
-  failure f{errc::retention_gap, "", c.id + 1, first};
-  if (j == nullptr ? c.id != 0 && c.id <= m.globals().removed.last_journal_id : c.ordinal < j->origin) {
-    f.message = fmt::format(
-        "the journal {} was removed while it was empty, so the cursor {} may have missed entries that had expired",
-        journal, place);
-    if (j == nullptr)
-      erase_cursor(place, {});
-    else
-      save(place, {j->trimmed, gone}, {});
-    return f;
-  }
-  if (c.id > last) {
-    f.message = fmt::format(
-        "the cursor of {} is at {} but the journal ends at {}: the cluster was restored from an older state", place,
-        c.id, last);
-    save(place, {last, total}, {});
-    return f;
-  }
-  if (c.ordinal >= gone) return std::nullopt;
-  f.message = fmt::format(
-      "{} entries of {} passed the retention period and were removed before {} processed them; continuing at {}",
-      gone - c.ordinal, journal, is_named(place) ? "the consumer " + place : "this node", first);
-  save(place, {first - 1, gone}, {});
-  return f;
+  const auto [journal, consumer] = parts_of(place);
+  return it == cursors_.end() ? std::nullopt : gap_after(it->second, journal, consumer, m);
 }
 
-void journal_calls::start(const std::string& place, call_id id, std::uint32_t max, replica& rep) {
-  if (auto f = gap(place, rep.machine())) {
-    ctx_.reply(id, std::move(*f));
-    return next(place, rep);
+bool journal_calls::pass_gap(const std::string& place, std::uint64_t upto, const machine::machine& m, call_id call,
+                             std::uint64_t token) {
+  const auto gap = upto == 0 ? std::nullopt : gap_at(place, m);
+  if (!gap) return false;
+  if (upto < gap->end) {
+    if (upto <= at(place).id) return false;
+    save(place, {upto, at(place).ordinal}, call, token);
+  } else if (gap->past) {
+    save(place, *gap->past, call, token);
+  } else {
+    erase_cursor(place, call, token);
+  }
+  return true;
+}
+
+void journal_calls::skip_gap(call_id id, const wire::skip_gap& s, const machine::machine& m) {
+  const auto place = place_of(s.journal, s.consumer);
+  if (!place) return ctx_.reply(id, place.error());
+  if (!cursors_.contains(*place)) return ctx_.reply(id, no_cursor(s.journal, s.consumer));
+  if (is_unused(id, *place) && !pass_gap(*place, whole_gap, m, id)) ctx_.reply(id, wire::done{});
+}
+
+bool journal_calls::start(const std::string& place, call_id id, const wire::begin_process& b, replica& rep) {
+  pass_gap(place, b.handled_gap, rep.machine());
+  auto gap = gap_at(place, rep.machine());
+  if (gap && b.on_gap != wire::on_gap::deliver) {
+    if (b.on_gap == wire::on_gap::pass) pass_gap(place, whole_gap, rep.machine());
+    ctx_.reply(id, std::move(gap->report));
+    return false;
+  }
+  queues_[place].now = turn{.call = id, .token = ++next_token_, .is_gap = gap.has_value()};
+  if (gap) {
+    ctx_.reply(id, wire::journal_gap{next_token_, gap->report.first, gap->report.second}, false);
+    return true;
   }
   // From now on it is told of what goes before it came to it, also when it never gets through a batch.
-  if (const auto* j = record_of(journal_of(place), rep.machine()); j != nullptr && !cursors_.contains(place))
+  if (const auto* j = journals_in(rep.machine()).find(b.journal); j != nullptr && !cursors_.contains(place))
     save(place, {0, j->total - j->count}, {});
-  queues_[place].now = turn{id, ++next_token_, max, {}};
-  read_entries(
-      {.call = id, .journal = std::string(journal_of(place)), .place = place, .from = at(place).id + 1, .max = max},
-      rep);
+  read_entries({.call = id, .journal = b.journal, .place = place, .from = at(place).id + 1, .max = b.max}, rep);
+  return true;
 }
 
 void journal_calls::next(const std::string& place, replica& rep) {
   const auto it = queues_.find(place);
   if (it == queues_.end()) return;
   it->second.now.reset();
-  if (it->second.waiting.empty()) {
-    queues_.erase(it);
-    return;
+  for (auto& waiting = it->second.waiting; !waiting.empty();) {
+    const auto [call, request] = std::move(waiting.front());
+    waiting.pop_front();
+    if (start(place, call, request, rep)) return;
   }
-  const auto [call, max] = it->second.waiting.front();
-  it->second.waiting.pop_front();
-  start(place, call, max, rep);
+  queues_.erase(it);
 }
 
 void journal_calls::begin_stop() {
   for (auto& [place, q] : queues_)
-    for (const auto& [call, max] : std::exchange(q.waiting, {}))
+    for (const auto& [call, request] : std::exchange(q.waiting, {}))
       ctx_.refuse(call, errc::closed, "the node is stopping: resume reading the journal after the node has restarted");
 }
 
@@ -320,7 +323,7 @@ void journal_calls::on_read(const read_done& d) {
                                     "the entries exceed the response size limit (max_bytes): request fewer entries"));
   if (!r.found.empty()) r.from = r.found.back().id + 1;
   // What was removed since the first blocks were read is a gap to be told: it begins the next batch.
-  const auto* j = record_of(r.journal, rep.machine());
+  const auto* j = journals_in(rep.machine()).find(r.journal);
   const bool whole = j != nullptr && j->trimmed < r.from;
   if (d.more && whole && r.found.size() < r.max && r.bytes < batch_bytes) return read_on(std::move(r));
   answer(std::move(r), rep);
@@ -343,7 +346,7 @@ void journal_calls::answer(reading r, replica& rep) {
 }
 
 void journal_calls::answer_read(reading r, replica& rep) {
-  const auto* j = record_of(r.journal, rep.machine());
+  const auto* j = journals_in(rep.machine()).find(r.journal);
   // Something was removed meanwhile, and nobody can say whether before or after it was read.
   if (j == nullptr || j->trimmed != r.trimmed) return read(r.call, *r.asked, rep);
   wire::entries out{std::move(r.found)};
@@ -362,6 +365,12 @@ void journal_calls::end(call_id id, const wire::end_process& e, replica& rep) {
         id, errc::bad_argument,
         fmt::format("no batch of {} with this token is being processed: request a new batch", e.journal));
   auto& t = *q->second.now;
+  if (t.is_gap) {
+    ctx_.reply(t.call, wire::done{});
+    if (pass_gap(*place, e.cursor, rep.machine(), id, e.token)) return;
+    ctx_.reply(id, wire::done{});
+    return next(*place, rep);
+  }
   const auto here = at(*place);
   if (e.cursor == 0 || e.cursor == here.id) {
     ctx_.reply(t.call, wire::done{});
@@ -403,7 +412,7 @@ void journal_calls::on_saved(call_id call, const std::string& place, std::uint64
 void journal_calls::reset(call_id id, const wire::reset_journal& r, const replica& rep) {
   const auto place = place_of(r.journal, r.consumer);
   if (!place) return ctx_.reply(id, place.error());
-  const auto* j = record_of(r.journal, rep.machine());
+  const auto* j = journals_in(rep.machine()).find(r.journal);
   if (j == nullptr) return ctx_.reply(id, wire::done{});
   if (has_room(id, *place)) save(*place, {j->last, j->total}, id);
 }
@@ -413,7 +422,7 @@ void journal_calls::reset(call_id id, const wire::reset_journal& r, const replic
 void journal_calls::list(call_id id, const wire::list_consumers& l, const replica& rep) {
   if (auto ok = machine::check_journal(l.journal); !ok) return ctx_.reply(id, ok.error());
   const auto prefix = l.journal + "/";
-  const auto* j = record_of(l.journal, rep.machine());
+  const auto* j = journals_in(rep.machine()).find(l.journal);
   wire::consumer_list out;
   for (auto c = cursors_.lower_bound(prefix); c != cursors_.end() && c->first.starts_with(prefix); ++c)
     out.consumers.push_back({c->first.substr(prefix.size()), c->second.id, left(c->first, j)});
@@ -423,26 +432,20 @@ void journal_calls::list(call_id id, const wire::list_consumers& l, const replic
 void journal_calls::remove(call_id id, const wire::remove_consumer& r) {
   const auto place = place_of(r.journal, r.consumer);
   if (!place) return ctx_.reply(id, place.error());
-  if (r.consumer.empty()) return ctx_.refuse(id, errc::bad_name, "the consumer name is empty: specify a consumer");
-  if (queues_.contains(*place))
-    return ctx_.refuse(
-        id, errc::unavailable,
-        fmt::format("the consumer {} is processing entries: stop the consumer first, then remove it", *place));
-  if (std::ranges::any_of(watchers_, [&](const auto& w) { return w.second == *place; }))
+  if (!is_unused(id, *place)) return;
+  if (std::ranges::any_of(watchers_, [&](const auto& w) { return w.second.place == *place && !w.second.for_config; }))
     return ctx_.refuse(
         id, errc::unavailable,
         fmt::format("{} is waiting for entries and would restart from the oldest one: stop the consumer first",
                     *place));
-  if (!cursors_.contains(*place))
-    return ctx_.refuse(id, errc::not_found,
-                       fmt::format("the journal {} has no consumer {} on this node", r.journal, r.consumer));
+  if (!cursors_.contains(*place)) return ctx_.reply(id, no_cursor(r.journal, r.consumer));
   erase_cursor(*place, id);
 }
 
-void journal_calls::erase_cursor(const std::string& place, call_id call) {
+void journal_calls::erase_cursor(const std::string& place, call_id call, std::uint64_t token) {
   cursors_.erase(place);
   if (is_named(place)) --named_;
-  disk_.write({disk::erase(disk::space::local, cursor_key(place))}, true, [=, this] { on_saved(call, place, 0); });
+  disk_.write({disk::erase(disk::space::local, cursor_key(place))}, true, [=, this] { on_saved(call, place, token); });
 }
 
 // ---- who is told ---------------------------------------------------------------------------------------------------
@@ -450,15 +453,21 @@ void journal_calls::erase_cursor(const std::string& place, call_id call) {
 void journal_calls::watch(call_id id, const wire::watch_journal& w, const replica& rep) {
   const auto place = place_of(w.journal, w.consumer);
   if (!place) return ctx_.reply(id, place.error());
-  watchers_[id] = *place;
+  const auto& added = watchers_[id] = {*place, w.for_config};
   ctx_.reply(id, wire::done{}, false);
-  const auto* j = record_of(w.journal, rep.machine());
-  if (j != nullptr && j->last > std::max(at(*place).id, j->origin)) ctx_.reply(id, wire::journal_ready{}, false);
+  const auto* j = journals_in(rep.machine()).find(w.journal);
+  if (j != nullptr && j->last > j->origin) notify(id, added, j->last);
+}
+
+// The cursor of a config was left by version 1.3.0 or by an operator. Nobody moves it, so it would show a growing lag.
+void journal_calls::notify(call_id id, const watcher& w, std::uint64_t last) {
+  if (w.for_config && cursors_.contains(w.place)) erase_cursor(w.place, {});
+  if (last > at(w.place).id) ctx_.reply(id, wire::journal_ready{}, false);
 }
 
 void journal_calls::on_grew(const std::string& journal, std::uint64_t last, replica& rep) {
-  for (const auto& [id, place] : watchers_)
-    if (journal_of(place) == journal && last > at(place).id) ctx_.reply(id, wire::journal_ready{}, false);
+  for (const auto& [id, w] : watchers_)
+    if (journal_of(w.place) == journal) notify(id, w, last);
   std::vector<std::pair<call_id, wire::read_journal>> now;
   std::erase_if(readers_, [&](auto& r) {
     if (r.second.journal != journal || last <= r.second.after) return false;

@@ -10,12 +10,15 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
+#include <utility>
 #include <vector>
 
 #include "kernel/context.hpp"
 #include "kernel/log/disk_queue.hpp"
 #include "kernel/log/recovery.hpp"
 #include "kernel/log/replica.hpp"
+#include "services/journals/cursor_gaps.hpp"
 #include "services/journals/protocol.hpp"
 #include "wire/peer.hpp"
 
@@ -31,18 +34,22 @@ class journal_calls final : public disk_reader {
   /// Fails with bad_name. An empty consumer is the node itself.
   static result<std::string> place_of(const std::string& journal, const std::string& consumer);
 
+  /// Returns the journal and the consumer of a place.
+  static std::pair<std::string_view, std::string_view> parts_of(std::string_view place);
+
   /// With what the state is known to be as of.
   void peek(call_id, const wire::peek_journal&, const wire::as_of&, replica&);
   void count(call_id, const wire::count_journal&, const wire::as_of&, const replica&);
   /// The state ends before what this node has processed, or the caller has read: it is one from before a crash, or the
   /// cluster was restored from an older one. Which of them a linearizable read tells.
-  bool is_ahead(const wire::begin_process&, const machine::machine&) const;
+  bool is_ahead(const std::string& journal, const std::string& consumer, const machine::machine&) const;
   static bool is_ahead(const wire::read_journal&, const machine::machine&);
   void read(call_id, wire::read_journal, replica&);
   void begin(call_id, const wire::begin_process&, replica&);
   void end(call_id, const wire::end_process&, replica&);
   /// After a read barrier: the cursor goes to the head.
   void reset(call_id, const wire::reset_journal&, const replica&);
+  void skip_gap(call_id, const wire::skip_gap&, const machine::machine&);
   void watch(call_id, const wire::watch_journal&, const replica&);
   void list(call_id, const wire::list_consumers&, const replica&);
   void remove(call_id, const wire::remove_consumer&);
@@ -55,8 +62,7 @@ class journal_calls final : public disk_reader {
   bool answer_from_memory();
   /// No batch is being processed.
   bool idle() const;
-  /// The node's own, of the first so many journals.
-  std::vector<wire::journal_cursor> cursors(std::size_t max) const;
+  const cursor_map& cursors() const { return cursors_; }
 
   void on_read(const read_done&) override;
   void on_grew(const std::string& journal, std::uint64_t last, replica&);
@@ -80,15 +86,20 @@ class journal_calls final : public disk_reader {
   struct turn {  // the one `process` under way at a place
     call_id call;
     std::uint64_t token = 0;
-    std::uint32_t max = 0;
-    std::vector<position> batch;
+    std::vector<position> batch{};
+    bool is_gap = false;
   };
   struct queue {
     std::optional<turn> now;
-    std::deque<std::pair<call_id, std::uint32_t>> waiting;
+    std::deque<std::pair<call_id, wire::begin_process>> waiting;
+  };
+  struct watcher {
+    std::string place;
+    bool for_config = false;
   };
 
-  void start(const std::string& place, call_id, std::uint32_t max, replica&);
+  /// Returns false if the call has failed at a gap, so that the turn is free again.
+  bool start(const std::string& place, call_id, const wire::begin_process&, replica&);
   void read_entries(reading, replica&);
   /// Returns false, and leaves the reading unchanged, if it needs the disk.
   bool read_from_memory(reading&, const machine::journal_record&, replica&);
@@ -99,14 +110,19 @@ class journal_calls final : public disk_reader {
   void answer(reading, replica&);
   void answer_read(reading, replica&);
   void reply_page(call_id, const wire::read_journal&, wire::entries);
-  void erase_cursor(const std::string& place, call_id);
+  void erase_cursor(const std::string& place, call_id, std::uint64_t token = 0);
   void save(const std::string& place, cursor, call_id, std::uint64_t token = 0);
   cursor at(std::string_view place) const;
   std::uint64_t left(std::string_view place, const machine::journal_record*) const;
   /// Refuses the call of a new consumer when there are too many.
   bool has_room(call_id, const std::string& place);
-  /// The gap between the cursor and what is still there; nullopt = none.
-  std::optional<failure> gap(const std::string& place, const machine::machine&);
+  /// Refuses the call if a batch or a gap of the cursor is being processed.
+  bool is_unused(call_id, const std::string& place);
+  std::optional<cursor_gap> gap_at(const std::string& place, const machine::machine&) const;
+  /// Moves the cursor past the part of its gap that ends at `upto`, as save() does. Returns false if there is none.
+  bool pass_gap(const std::string& place, std::uint64_t upto, const machine::machine&, call_id = {},
+                std::uint64_t token = 0);
+  void notify(call_id, const watcher&, std::uint64_t last);
 
   /// `token` identifies the batch that the write completes, or is 0.
   void on_saved(call_id, const std::string& place, std::uint64_t token);
@@ -120,7 +136,7 @@ class journal_calls final : public disk_reader {
   std::map<std::string, queue> queues_;
   std::map<read_id, reading> reads_;
   std::deque<reading> from_memory_;
-  std::map<call_id, std::string> watchers_;
+  std::map<call_id, watcher> watchers_;
   std::map<call_id, wire::read_journal> readers_;  // that wait for an entry
   std::uint64_t next_token_ = 0;
 };

@@ -38,6 +38,7 @@ struct JournalKey $C.custom {  # k, journal, key: the ids that an idempotency ke
   first @2 :UInt64;
   last @3 :UInt64;
   stored @4 :UInt64;
+  automatic @5 :Bool;
 }
 
 struct JournalBlock $C.custom {  # E, journal, last entry id
@@ -63,4 +64,5 @@ struct JournalCursor $C.custom {
   journal @0 :Text;
   id @1 :UInt64;
   ordinal @2 :UInt64;
+  consumer @3 :Text;
 }

@@ -3,6 +3,7 @@
 #include "services/journals/journals.hpp"
 
 #include <algorithm>
+#include <cmath>
 
 #include <fmt/format.h>
 
@@ -104,7 +105,7 @@ bool journal_table::knows(const std::string& journal, const std::string& key) co
   return d != details_.end() && d->second.keys.contains(key);
 }
 
-answer journal_table::append(turn& t, journal_append&& c, std::uint64_t& last_id) {
+answer journal_table::append(turn& t, journal_append&& c, std::uint64_t& last_id, bool is_key_automatic) {
   if (!c.key.empty()) {
     const auto d = details_.find(c.journal);
     if (d != details_.end())
@@ -135,7 +136,9 @@ answer journal_table::append(turn& t, journal_append&& c, std::uint64_t& last_id
   j->last_created = created;
   add_to_bucket(t, *j, d, first, last_id, t.lived);
   if (due_changes) link(*j, d);
-  if (!c.key.empty()) remember_key(t, *j, d, c.key, {first, last_id});
+  if (!c.key.empty())
+    remember_key(t, *j, d, c.key,
+                 {{first, last_id}, t.key_index(), is_key_automatic && t.level >= level_with::separate_automatic_keys});
   changed_.mark(c.journal);
   t.happened.emplace_back(journal_grew{c.journal, last_id});
   return done(first, last_id);
@@ -173,21 +176,38 @@ void journal_table::add_to_bucket(turn& t, const journal_record& j, detail& d, s
   it->second.last = last;
   it->second.count += last - first + 1;
   it->second.newest = lived;
+  it->second.last_ordinal = j.total;
   changed_buckets_.mark(std::pair(j.name, it->first));
 }
 
-void journal_table::remember_key(turn& t, journal_record& j, detail& d, const std::string& key, id_range ids) {
-  const auto it = d.keys.emplace(key, known_key{ids, t.key_index()}).first;
-  d.keys_by_age.emplace(ids.first, it->first);
-  changed_keys_.mark(std::pair(j.name, key));
-  if (d.keys.size() > t.max.keys_per_journal) forget_oldest_key(j, d);
+journal_backlog journal_table::backlog_after(const journal_record& j, std::uint64_t id) const {
+  const auto& buckets = details_.find(j.name)->second.buckets;
+  auto next = buckets.upper_bound(id);
+  if (next != buckets.begin() && std::prev(next)->second.last > id) --next;
+  if (next == buckets.end()) return {};
+  const auto& [first, bucket] = *next;
+  const auto later = j.total - bucket.last_ordinal;
+  if (id < first) return {later + bucket.count, false, bucket.newest};
+  if (bucket.last - first + 1 == bucket.count) return {later + bucket.last - id, false, bucket.newest};
+  // Other journals have taken some of the ids, and only the disk knows which ones.
+  const auto share = static_cast<double>(bucket.last - id) / static_cast<double>(bucket.last - first);
+  const auto rest = static_cast<std::uint64_t>(std::ceil(share * static_cast<double>(bucket.count - 1)));
+  return {later + rest, true, bucket.newest};
 }
 
-void journal_table::forget_oldest_key(journal_record& j, detail& d) {
-  const auto oldest = d.keys_by_age.begin();
+void journal_table::remember_key(const turn& t, journal_record& j, detail& d, const std::string& key,
+                                 const known_key& known) {
+  auto& ages = d.keys_by_age[known.automatic];
+  ages.emplace(known.ids.first, d.keys.emplace(key, known).first->first);
+  changed_keys_.mark(std::pair(j.name, key));
+  if (ages.size() > t.max.keys_per_journal) forget_oldest_key(j, d, ages);
+}
+
+void journal_table::forget_oldest_key(journal_record& j, detail& d, key_ages& ages) {
+  const auto oldest = ages.begin();
   changed_keys_.mark(std::pair(j.name, std::string(oldest->second)));
   j.forgotten_key = std::max(j.forgotten_key, d.keys.extract(d.keys.find(oldest->second)).mapped().stored);
-  d.keys_by_age.erase(oldest);
+  ages.erase(oldest);
 }
 
 answer journal_table::trim(turn& t, const journal_trim& c) {
@@ -214,7 +234,8 @@ answer journal_table::trim(turn& t, const journal_trim& c) {
     d.block_bytes = 0;
   }
   j.first = d.buckets.empty() ? 0 : d.buckets.begin()->first;
-  while (!d.keys_by_age.empty() && d.keys_by_age.begin()->first <= j.trimmed) forget_oldest_key(j, d);
+  for (auto& ages : d.keys_by_age)
+    while (!ages.empty() && ages.begin()->first <= j.trimmed) forget_oldest_key(j, d, ages);
   note_freeable(j, t.max);
   changed_.mark(j.name);
   t.happened.emplace_back(journal_trimmed{j.name, j.count == 0 ? j.last + 1 : j.first});
@@ -270,7 +291,9 @@ void journal_table::restore(const journal_bucket& r) {
   details_[r.journal].buckets[r.first] = {r.last, r.count, r.newest};
 }
 
-void journal_table::restore(const journal_key& r) { details_[r.journal].keys[r.key] = {{r.first, r.last}, r.stored}; }
+void journal_table::restore(const journal_key& r) {
+  details_[r.journal].keys[r.key] = {{r.first, r.last}, r.stored, r.automatic};
+}
 
 void journal_table::restored(const limits& max) {
   for (auto it = details_.begin();
@@ -279,7 +302,9 @@ void journal_table::restored(const limits& max) {
   for (const auto& [name, j] : journals_) {
     auto& d = details_[name];
     buckets_ += d.buckets.size();
-    for (const auto& [key, known] : d.keys) d.keys_by_age.emplace(known.ids.first, key);
+    auto ordinal = j.total - j.count;
+    for (auto& [first, bucket] : d.buckets) bucket.last_ordinal = ordinal += bucket.count;
+    for (const auto& [key, known] : d.keys) d.keys_by_age[known.automatic].emplace(known.ids.first, key);
     note_freeable(j, max);
     link(j, d);
   }
@@ -316,6 +341,7 @@ void journal_table::collect(std::vector<write>& out) {
     r.first = it->second.ids.first;
     r.last = it->second.ids.last;
     r.stored = it->second.stored;
+    r.automatic = it->second.automatic;
     out.emplace_back(put{std::move(r)});
   });
 }
@@ -324,7 +350,8 @@ void journal_table::add_to(digest_builder& d) const {
   for (const auto& [name, j] : journals_) d.add(j);
   for (const auto& [name, parts] : details_) {
     for (const auto& [first, b] : parts.buckets) d.add(journal_bucket{name, first, b.last, b.count, b.newest});
-    for (const auto& [key, k] : parts.keys) d.add(journal_key{name, key, k.ids.first, k.ids.last, k.stored});
+    for (const auto& [key, k] : parts.keys)
+      d.add(journal_key{name, key, k.ids.first, k.ids.last, k.stored, k.automatic});
   }
 }
 

@@ -3,6 +3,7 @@
 // (docs/services/journals.md, "One order"); removal is by age alone.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -18,6 +19,13 @@
 
 namespace coterie::machine {
 
+/// The retained entries that follow a position.
+struct journal_backlog {
+  std::uint64_t count = 0;
+  bool is_estimate = false;  ///< The position lies inside an age class whose ids are not consecutive.
+  wall_time since{};         ///< The retention of the first entry counts from this time, on the scale of turn::lived.
+};
+
 class journal_table final : public service_state {
  public:
   using commands = journal_commands;
@@ -26,12 +34,19 @@ class journal_table final : public service_state {
 
   using map = std::map<std::string, journal_record, std::less<>>;
   const map& all() const { return journals_; }
+  /// Returns null if the journal does not exist.
+  const journal_record* find(std::string_view name) const {
+    const auto it = journals_.find(name);
+    return it == journals_.end() ? nullptr : &it->second;
+  }
   const recent_entries& recent() const { return recent_; }
   /// Returns the number of journals that cannot be freed to make room for new ones.
   std::size_t quota_used() const { return journals_.size() - freeable_.size(); }
 
   /// `last_id` is the counter that ids come from.
-  answer append(turn&, journal_append&&, std::uint64_t& last_id);
+  answer append(turn&, journal_append&&, std::uint64_t& last_id, bool is_key_automatic = false);
+  /// Describes the entries after an id. It reads no entry, and takes logarithmic time.
+  journal_backlog backlog_after(const journal_record&, std::uint64_t id) const;
   /// Returns true if the journal remembers this idempotency key.
   bool knows(const std::string& journal, const std::string& key) const;
   /// Returns journal_record::forgotten_key, also for a journal that does not exist.
@@ -75,16 +90,19 @@ class journal_table final : public service_state {
   struct age_class {
     std::uint64_t last = 0, count = 0;
     wall_time newest;
+    std::uint64_t last_ordinal = 0;  // derived
   };
   struct known_key {
     id_range ids;
     log_index stored;
+    bool automatic = false;
   };
+  using key_ages = std::map<std::uint64_t, std::string_view>;  // first id -> key of detail::keys
   struct detail {
     std::map<std::uint64_t, age_class> buckets;  // by first id
     std::map<std::string, known_key, std::less<>> keys;
-    std::map<std::uint64_t, std::string_view> keys_by_age;  // first id -> key of `keys`; derived
-    std::vector<journal_entry> block;                       // the newest entries, until the block is full or collected
+    std::array<key_ages, 2> keys_by_age;  // indexed by known_key::automatic; derived
+    std::vector<journal_entry> block;     // the newest entries, until the block is full or collected
     std::size_t block_bytes = 0;
   };
 
@@ -94,8 +112,8 @@ class journal_table final : public service_state {
   void write_block(std::vector<write>&, const std::string& journal, detail&);
   void add_to_bucket(turn&, const journal_record&, detail&, std::uint64_t first, std::uint64_t last, wall_time lived);
   void limit_ages(const journal_record&, detail&, wall_time lived);
-  void remember_key(turn&, journal_record&, detail&, const std::string& key, id_range);
-  void forget_oldest_key(journal_record&, detail&);
+  void remember_key(const turn&, journal_record&, detail&, const std::string& key, const known_key&);
+  void forget_oldest_key(journal_record&, detail&, key_ages&);
   void link(const journal_record&, const detail&);
   void unlink(const journal_record&, const detail&);
 

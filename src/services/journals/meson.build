@@ -1,6 +1,7 @@
 sources += files(
   'check.cpp',
   'codec.cpp',
+  'cursor_gaps.cpp',
   'id_ranges.cpp',
   'index_history.cpp',
   'journal_calls.cpp',

@@ -1,6 +1,7 @@
 // Requests and responses for journals. They are plain data, declared as wire/operation.hpp describes.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -46,6 +47,16 @@ struct journal_counts {
 
 struct journal_ready {};
 
+/// A gap that is delivered like a batch. The two ids are those of a failure with errc::retention_gap.
+struct journal_gap {
+  std::uint64_t token = 0, first_lost = 0, first_available = 0;
+};
+
+/// Returns the last id of a reported gap. Passing the gap up to this id passes no entry that has expired since.
+constexpr std::uint64_t last_of_gap(std::uint64_t first_lost, std::uint64_t first_available) {
+  return std::max(first_lost, first_available) - 1;
+}
+
 struct consumer_info {
   std::string name;
   std::uint64_t cursor = 0, count = 0;  ///< as of journal_counts
@@ -57,7 +68,7 @@ struct consumer_list {
   static constexpr std::size_t payload_size() { return 0; }
 };
 
-using journal_responses = type_list<entries, journal_counts, journal_ready, consumer_list>;
+using journal_responses = type_list<entries, journal_counts, journal_ready, journal_gap, consumer_list>;
 template <listed_in<journal_responses> T>
 struct response_list<T> : journal_responses {};
 
@@ -140,7 +151,19 @@ struct list_consumers {
   static constexpr operation traits() { return {access_mode::read, prerequisite::formed_cluster, admitted::normally}; }
 };
 
-/// Deletes a consumer's cursor.
+/// Moves a cursor past its gap, to the oldest retained entry. Without a gap, it changes nothing.
+struct skip_gap {
+  std::string journal;
+  std::string consumer{};
+
+  using response_type = done;
+  static constexpr operation traits() {
+    return {access_mode::write, prerequisite::formed_cluster, admitted::normally,
+            "a consumer acknowledges a gap on its stream"};
+  }
+};
+
+/// Deletes a cursor.
 struct remove_consumer {
   std::string journal, consumer;
 
@@ -148,11 +171,20 @@ struct remove_consumer {
   static constexpr operation traits() { return {access_mode::write, prerequisite::formed_cluster, admitted::normally}; }
 };
 
+/// What begin_process does if entries after the cursor have expired.
+enum class on_gap : std::uint8_t {
+  pass,     ///< It fails with errc::retention_gap, and moves the cursor past the gap.
+  fail,     ///< It fails likewise, but leaves the cursor. The caller goes on with begin_process::handled_gap.
+  deliver,  ///< It responds with journal_gap, which the caller completes like a batch.
+};
+
 /// Waits for exclusive use of a cursor and returns a batch. The caller must then send end_process or cancel.
 struct begin_process {
   std::string journal;
   std::uint32_t max = 100;
   std::string consumer{};
+  wire::on_gap on_gap = on_gap::pass;
+  std::uint64_t handled_gap = 0;  ///< The cursor first passes the part of its gap that ends at this id.
 
   using response_type = entries;
   static constexpr operation traits() { return {access_mode::write, prerequisite::formed_cluster, admitted::normally}; }
@@ -182,6 +214,8 @@ struct watch_journal {
   std::string journal;
   std::string consumer{};
   std::string client_id{};  ///< It lets the node notice that several clients share the cursor.
+  /// The journal stores a coterie::config, which reads it without a cursor. The node deletes its default cursor.
+  bool for_config = false;
 
   using response_type = done;
   static constexpr operation traits() {
@@ -209,13 +243,14 @@ struct limit_messages {
 
 using journal_requests =
     type_list<append_journal, peek_journal, count_journal, reset_journal, read_journal, list_consumers, remove_consumer,
-              begin_process, end_process, wait_visible, watch_journal, keep_journal, limit_messages>;
+              begin_process, end_process, wait_visible, watch_journal, keep_journal, limit_messages, skip_gap>;
 template <listed_in<journal_requests> T>
 struct request_list<T> : journal_requests {};
 
 struct journal_cursor {
   std::string journal;
   std::uint64_t id = 0, ordinal = 0;
+  std::string consumer{};
 };
 
 }  // namespace coterie::wire

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include <fmt/format.h>
+
 #include "base/overloaded.hpp"
 
 namespace coterie::engine {
@@ -12,6 +14,24 @@ bool is_plain(const machine::journal_append& a) {
   constexpr std::size_t always_allowed = 2'047;  // bytes of a message, whatever its journal's limit is
   return a.key.empty() && !a.guard &&
          std::ranges::all_of(a.items, [](const auto& i) { return i.message.size() <= always_allowed; });
+}
+
+/// The answer for a known key has the earlier append's ids. If their number differs, that was another append.
+write_plan respond_to_keyed_append(std::uint64_t count) {
+  auto plan = respond_with_ids(count);
+  plan.respond = [count, with_ids = std::move(plan.respond)](const committed_write& w) -> wire::response {
+    const auto first = w.answer.value, last = w.answer.value2;
+    // A client that reuses a sequence number gets the stored answer of another command.
+    const bool is_append = first != 0 && last - first < w.state.max().items_per_append;
+    if (!is_append || last - first + 1 == count) return with_ids(w);
+    return failure{errc::exists,
+                   fmt::format("the idempotency key belongs to an earlier append with another number of entries ({} "
+                               "instead of {}, with the ids {} to {}), so nothing was appended: use a new key for the "
+                               "entries that are not stored yet",
+                               last - first + 1, count, first, last),
+                   first, last};
+  };
+  return plan;
 }
 
 }  // namespace
@@ -41,7 +61,8 @@ void journal_service::on_call(const admitted_call& c, wire::request& r) {
                  if (const auto now = k.reads.own_state(c.id, x.stale)) calls.count(c.id, x, *now, *k.replica);
                },
                [&](const wire::begin_process& x) {
-                 if (!calls.is_ahead(x, k.replica->machine())) return calls.begin(c.id, x, *k.replica);
+                 if (!calls.is_ahead(x.journal, x.consumer, k.replica->machine()))
+                   return calls.begin(c.id, x, *k.replica);
                  // After a crash the state may be older than the cursor, until it follows the log again.
                  k.serve(c, [this, x](const ready_read& read) { calls.begin(read.id, x, *k.replica); });
                },
@@ -54,6 +75,11 @@ void journal_service::on_call(const admitted_call& c, wire::request& r) {
                  if (const auto ok = journal_calls::place_of(x.journal, x.consumer); !ok)
                    return k.ctx.reply(c.id, ok.error());
                  k.serve(c, [this, x](const ready_read& read) { calls.reset(read.id, x, *k.replica); });
+               },
+               [&](const wire::skip_gap& x) {
+                 if (!calls.is_ahead(x.journal, x.consumer, k.replica->machine()))
+                   return calls.skip_gap(c.id, x, k.replica->machine());
+                 k.serve(c, [this, x](const ready_read& read) { calls.skip_gap(read.id, x, k.replica->machine()); });
                },
                [&](const wire::wait_visible&) {
                  k.serve(c, [this](const ready_read& read) { k.ctx.reply(read.id, wire::done{}); });
@@ -68,8 +94,8 @@ void journal_service::serve_read(const admitted_call& c, const wire::read_journa
 }
 
 void journal_service::append(const admitted_call& c, machine::journal_append command) {
-  // An earlier append with the same key may have had another length.
-  auto plan = respond_with_ids(command.key.empty() ? command.items.size() : ~0ull);
+  const auto count = command.items.size();
+  auto plan = command.key.empty() ? respond_with_ids(count) : respond_to_keyed_append(count);
   if (is_plain(command))
     plan.merge =
         merge_items<machine::journal_append, &machine::journal_append::journal, &machine::limits::items_per_append>;

@@ -23,7 +23,7 @@ answer journal_table::execute(turn& t, command_body& body) {
                           if (auto no = refuse_resend(t, c.resent_after, forgotten_key(t, c.journal))) return *no;
                           if (auto no = t.state.state<lock_table>().forbids(t, c.guard)) return *no;
                         }
-                        return append(t, std::move(c), t.globals.last_journal_id);
+                        return append(t, std::move(c), t.globals.last_journal_id, body.client.automatic_key);
                       },
                       [&](const journal_trim& c) { return trim(t, c); },
                       [&](const journal_retention& c) { return retain(t, c); },
@@ -62,6 +62,7 @@ void add_fields(digest_builder& d, const journal_bucket& r) {
 void add_fields(digest_builder& d, const journal_key& r) {
   d.add('k', r.journal, r.key, r.first, r.last);
   if (r.stored) d.add(r.stored);
+  if (r.automatic) d.add(r.automatic);
 }
 
 }  // namespace coterie::machine

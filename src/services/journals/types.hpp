@@ -123,7 +123,8 @@ struct journal_bucket {
 struct journal_key {
   std::string journal, key;
   std::uint64_t first = 0, last = 0;
-  log_index stored{};  ///< It is set from level 6 on.
+  log_index stored{};      ///< It is set from level 6 on.
+  bool automatic = false;  ///< A client library generated it. This is set from level 10 on.
 
   static constexpr std::string_view key_classes = "k";
   bytes storage_key() const { return name_key('k', journal, key); }

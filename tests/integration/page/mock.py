@@ -140,7 +140,10 @@ class world:
             "journals": {"total": 3, "shown": [
                 {"name": name, "retained": kept, "last": last, "nodes": [
                     {"node": n, "cursor": last - behind, "behind": behind} for i, n in enumerate(self.names)
-                    for behind in [int((now - self.died) * rate) if n == dead else lag if i == 3 else 0]]}
+                    for behind in [int((now - self.died) * rate) if n == dead else lag if i == 3 else 0]],
+                 "consumers": [{"node": None, "instance": "store/web-1", "consumer": "index", "behind": 40, "estimated": True, "oldest_ms": 90_000},
+                               {"node": self.names[0], "instance": None, "consumer": "mail", "behind": 7, "gap": True, "oldest_ms": 172_800_000}]
+                 if name == "shop.audit" else []}
                 for name, kept, last, rate, lag in [("shop.orders", 12840, 991204 + int(now % 1000), 4, 12), ("shop.prices", 310, 8841, 0.3, 0),
                                                     ("shop.audit", 120, 991, 0, 0)]]},
             "caches": {"total": 2, "shown": [

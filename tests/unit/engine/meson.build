@@ -31,6 +31,7 @@ sources = files(
   'job_update_test.cpp',
   'job_overlap_test.cpp',
   'journal_calls_test.cpp',
+  'journal_lag_test.cpp',
   'journal_memory_test.cpp',
   'key_changes_test.cpp',
   'key_ranges_test.cpp',

@@ -136,6 +136,7 @@ class valid_requests {
   void fill(wire::limit_messages& r) { r = {name_, 4'096}; }
   void fill(wire::reset_journal& r) { r = {created_by<wire::append_journal>(), name_}; }
   void fill(wire::remove_consumer& r) { r = {created_by<wire::reset_journal>(), name_}; }
+  void fill(wire::skip_gap& r) { r = {created_by<wire::reset_journal>(), name_}; }
   void fill(wire::end_process& r) {
     const auto batch = run<wire::begin_process>();
     r = {name_, batch.token, batch.list.at(0).id};
@@ -165,6 +166,12 @@ class valid_requests {
   void fill(wire::client_release& r) { r = {name_, run<wire::client_acquire>().request}; }
   void fill(wire::client_work& r) { r.work = {name_, 1}; }
   void fill(wire::client_use_cursor& r) { r.use = {created_by<wire::append_journal>(), name_}; }
+  void fill(wire::edit_instance_cursor& r) {
+    auto use = make<wire::client_use_cursor>();
+    use.use.release = true;
+    await<wire::cursor_position>(w_.call(node_, addressed(use)));
+    r.edit = {{name_, name_}, name_, name_};
+  }
   void fill(wire::set_instance_state& r) { r.change.instance = {created_by<wire::client_open>(), name_}; }
   void fill(wire::revoke_session& r) { r.session = session(); }
   void fill(wire::client_results& r) {

@@ -263,6 +263,31 @@ TEST_CASE("clients: pruning makes room, and keeps the cursors of running or rece
   CHECK(clients_in(w.m).position({"shop", "running"}, "j", ""));
 }
 
+TEST_CASE("clients: automatic keys evict none of the application's keys in a journal") {
+  limits max;
+  max.keys_per_journal = 2;
+  client_world w(max);
+  const bool is_raised = GENERATE(false, true);
+  w.duty(raise_level{is_raised ? level_with::separate_automatic_keys : base_level});
+  auto c = w.connect();
+  const auto append = [&](const std::string& key, bool is_automatic) {
+    c.automatic_key = is_automatic;
+    return w.next(c, journal_append{"j", key, {{"t", "m"}}}).value;
+  };
+  const auto first = append("own 1", false);
+  append("own 2", false);
+  for (const auto* key : {"a", "b", "c"}) {
+    append(key, true);
+    w.restart();
+  }
+  CHECK(w.disk.all<journal_key>().size() == (is_raised ? 4 : 2));
+  CHECK(append("c", true) == first + 4);
+  CHECK((append("own 1", false) == first) == is_raised);
+  w.pass(max.journal_keep + 1s);
+  w.do_duties();
+  CHECK(w.disk.all<journal_key>().empty());
+}
+
 TEST_CASE("clients: a new cursor starts at the oldest retained entry") {
   client_world w;
   const auto expired = w.ask(w.proxy, journal_append{"j", "", {{"t", "m"}}}).value;

@@ -6,6 +6,7 @@
 #include <fmt/ranges.h>
 
 #include "commands.hpp"
+#include "commands/instance.hpp"
 #include "connection/restarts.hpp"
 #include "services/clients/protocol.hpp"
 #include "shell/output.hpp"
@@ -77,12 +78,16 @@ int instance_watch(const common& c, const std::string& application) {
   return through_restarts(c, {.after_hang_up = true}, watch);
 }
 
-int instance_set_passive(const common& c, const std::string& path, bool passive) {
+machine::instance_id instance_named(const std::string& path) {
   const auto slash = path.find('/');
   if (slash == std::string::npos)
     throw command_error(wrong_usage,
                         fmt::format("'{}' must have the form APPLICATION/INSTANCE: see coterie instances", path));
-  const machine::instance_id id{path.substr(0, slash), path.substr(slash + 1)};
+  return {path.substr(0, slash), path.substr(slash + 1)};
+}
+
+int instance_set_passive(const common& c, const std::string& path, bool passive) {
+  const auto id = instance_named(path);
   c.connect().ask(wire::set_instance_state{{id, passive}}, c.patience());
   if (c.as_json)
     print({{"application", id.application}, {"instance", id.name}, {"passive", passive}});

@@ -5,7 +5,6 @@
 #include <charconv>
 #include <chrono>
 #include <csignal>
-#include <tuple>
 
 #include <fcntl.h>
 #include <poll.h>
@@ -17,8 +16,6 @@
 #include "commands/line_import.hpp"
 #include "connection/restarts.hpp"
 #include "keeper/child_process.hpp"
-#include "node/protocol.hpp"
-#include "render/cluster.hpp"
 #include "services/journals/protocol.hpp"
 #include "shell/output.hpp"
 
@@ -87,26 +84,6 @@ int journal_reset(const common& c, const std::string& name, const std::string& c
   return ok;
 }
 
-int journal_consumers(const common& c, const std::string& name, const std::string& remove) {
-  auto node = c.connect();
-  if (!remove.empty()) {
-    node.ask(wire::remove_consumer{name, remove}, c.patience());
-    if (c.as_json) print(json{{"journal", name}, {"consumer", remove}, {"removed", true}});
-    return ok;
-  }
-  const auto l = node.ask(wire::list_consumers{name}, c.patience());
-  if (c.as_json) {
-    json r = json::array();
-    for (const auto& x : l.consumers) r.push_back({{"name", x.name}, {"cursor", x.cursor}, {"count", x.count}});
-    print(r);
-    return ok;
-  }
-  table t({"CONSUMER", "CURSOR", "COUNT"});
-  for (const auto& x : l.consumers) t.add({x.name, fmt::format("{}", x.cursor), fmt::format("{}", x.count)});
-  print_text(t.text());
-  return ok;
-}
-
 int journal_allow(const common& c, const std::string& name, std::uint32_t characters) {
   c.connect().ask(wire::limit_messages{name, characters}, c.patience());
   if (c.as_json) print(json{{"journal", name}, {"characters", characters}});
@@ -116,61 +93,6 @@ int journal_allow(const common& c, const std::string& name, std::uint32_t charac
 int journal_set(const common& c, const std::string& name, ms retention) {
   c.connect().ask(wire::keep_journal{name, retention}, c.patience());
   if (c.as_json) print(json{{"journal", name}, {"retention_ms", retention.count()}});
-  return ok;
-}
-
-// ---- list ----------------------------------------------------------------------------------------------------------
-
-namespace {
-
-/// A node asks the others for their cursors only while somebody reads its overview, and at most once a second. This
-/// waits briefly until the live members have answered.
-wire::services_info overview_with_cursors(client& node, const common& c) {
-  constexpr ms recent{1'500}, pause{25};
-  const auto members = node.ask(wire::get_members{}, c.patience()).members;
-  const auto deadline = std::chrono::steady_clock::now() + recent;
-  for (;; pause_for(pause)) {
-    auto overview = node.ask(wire::get_services{}, c.patience());
-    const auto is_awaited = [&](const wire::member_info& m) {
-      const auto age = overview.heard.find(m.name);
-      return m.state == wire::member_standing::alive && (age == overview.heard.end() || ms(age->second) > recent);
-    };
-    if (overview.journals == 0 || std::ranges::none_of(members, is_awaited) ||
-        std::chrono::steady_clock::now() >= deadline)
-      return overview;
-  }
-}
-
-std::string largest_lags(std::vector<wire::node_cursor> cursors) {
-  constexpr std::size_t shown = 3;
-  std::ranges::sort(
-      cursors, [](const auto& a, const auto& b) { return std::tie(b.behind, a.node) < std::tie(a.behind, b.node); });
-  std::string text;
-  for (std::size_t i = 0; i < std::min(cursors.size(), shown); ++i)
-    text += fmt::format("{}{}: {}", i == 0 ? "" : ", ", cursors[i].node, cursors[i].behind);
-  return text.empty() ? "-" : text;
-}
-
-}  // namespace
-
-int journal_list(const common& c) {
-  auto node = c.connect();
-  const auto overview = overview_with_cursors(node, c);
-  const auto& listed = overview.first_journals;
-  if (c.as_json) {
-    auto items = json::array();
-    for (const auto& j : listed) items.push_back(render::to_json(j));
-    print(json{{"total", overview.journals}, {"journals", std::move(items)}});
-    return ok;
-  }
-  table t({"JOURNAL", "LAST ENTRY", "RETAINED", "LAG"});
-  for (const auto& j : listed)
-    t.add({j.name, fmt::to_string(j.last), fmt::to_string(j.retained), largest_lags(j.cursors)});
-  print_text(t.text());
-  if (listed.size() < overview.journals)
-    complain(
-        fmt::format("only the first {} of {} journals are listed: inspect another one with coterie journal count NAME",
-                    listed.size(), overview.journals));
   return ok;
 }
 
@@ -280,9 +202,16 @@ class processing {
     }
   }
 
+  [[noreturn]] void stop_at_gap(failure f) const {
+    f.message += fmt::format(": rebuild your data, and then run `coterie journal skip-gap {}{}`", opt_.name,
+                             opt_.consumer.empty() ? "" : " --consumer " + opt_.consumer);
+    raise(f);
+  }
+
   /// The exit status; nothing when there was no entry.
   std::optional<int> batch() {
-    const auto call = node_.send(wire::begin_process{opt_.name, opt_.max, opt_.consumer});
+    const auto call = node_.send(wire::begin_process{opt_.name, opt_.max, opt_.consumer,
+                                                     opt_.skip_gaps ? wire::on_gap::pass : wire::on_gap::fail});
     std::optional<wire::entries> got;
     while (!got) {
       const auto a = node_.next(in(ms(200)));
@@ -291,9 +220,10 @@ class processing {
       if (a && holds_alternative<wire::journal_ready>(a->what)) ready_ = true;  // for after an empty batch
       if (!a || a->call != call) continue;
       if (const auto* f = get_if<failure>(&a->what)) {
-        if (f->code != errc::retention_gap || !opt_.follow) raise(*f);
+        if (f->code != errc::retention_gap) raise(*f);
+        if (!opt_.skip_gaps) stop_at_gap(*f);
         complain(f->message);
-        return ok;
+        return batch();
       }
       if (const auto* e = get_if<wire::entries>(&a->what)) got = *e;
     }

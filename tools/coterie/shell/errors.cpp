@@ -38,7 +38,10 @@ errc code_of(const std::exception& e) noexcept {
 command_error error_of(const failure& f) {
   command_error e(status_of(f.code), f.message.empty() ? describe(f.code) : f.message, f.code);
   e.has_stopped_node = is_internal_failure(f);
-  if (f.code == errc::exists) e.earlier_entry = f.first;
+  if (f.code == errc::exists) {
+    e.earlier_entry = f.first;
+    e.last_earlier_entry = f.second;
+  }
   return e;
 }
 

@@ -33,8 +33,9 @@ class command_error : public std::runtime_error {
   /// As a call in C++ would fail; zero when only the command knows this error.
   errc code() const { return code_; }
 
-  bool has_stopped_node = false;    ///< The request caused an internal error, so the command must not repeat it.
-  std::uint64_t earlier_entry = 0;  ///< The queue entry that has a transaction's idempotency key, or 0.
+  bool has_stopped_node = false;         ///< The request caused an internal error, so the command must not repeat it.
+  std::uint64_t earlier_entry = 0;       ///< The first entry that was stored with the request's idempotency key, or 0.
+  std::uint64_t last_earlier_entry = 0;  ///< The last such entry of a journal, or 0.
 
  private:
   int status_;

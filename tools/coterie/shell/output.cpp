@@ -10,6 +10,8 @@
 
 #include <fmt/format.h>
 
+#include "render/items.hpp"
+
 #include "base/utf8.hpp"
 
 namespace coterie::command {
@@ -135,6 +137,7 @@ std::string complaint(const command_error& e) {
   json more{{"exit_status", e.exit_status()}};
   if (const auto code = code_to_tell(e); code != errc{}) more["code"] = coterie::to_string(code);
   if (e.earlier_entry != 0) more["id"] = e.earlier_entry;
+  if (e.last_earlier_entry != 0) more["ids"] = render::stored_ids(e.earlier_entry, e.last_earlier_entry);
   return complaint_with(e.what(), more);
 }
 

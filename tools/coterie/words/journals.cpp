@@ -52,6 +52,8 @@ class journal_words : word_group {
         ->check(CLI::Range(1, 10'000))
         ->capture_default_str();
     x->add_flag("--follow", process_.follow, "Keep running, and process new entries as they arrive");
+    x->add_flag("--skip-gaps", process_.skip_gaps,
+                "Print a warning and continue if unprocessed entries have expired, instead of failing");
     add_duration(
         x, "--drain-timeout", [this](ms d) { process_.drain_timeout = d; },
         "After a signal, let the command finish for this long before forwarding the signal to it [default: 5s]");
@@ -71,14 +73,7 @@ class journal_words : word_group {
     f->add_option("NAME", name_, "The name of the journal")->required();
     auto* after = f->add_option("--after", after_, "Start after the entry with this ID");
     f->add_flag("--all", all_, "Start with the oldest retained entry")->excludes(after);
-    auto* o = add(g, "consumers", "List the named consumers whose read position in a journal is stored on this node",
-                  [this] { return journal_consumers(c, name_, consumer_); });
-    o->add_option("NAME", name_, "The name of the journal")->required();
-    o->add_option("--remove", consumer_, "Delete this consumer's saved read position")
-        ->type_name("CONSUMER")
-        ->check(not_empty());
-    add(g, "list", "List the journals, with their retained entries and the nodes' lag",
-        [this] { return journal_list(c); });
+    cursors(g);
     auto* s = add(g, "set", "Set how long all nodes retain a journal's entries",
                   [this] { return journal_set(c, name_, retention_); });
     s->add_option("NAME", name_, "The name of the journal")->required();
@@ -94,6 +89,27 @@ class journal_words : word_group {
         ->required();
   }
 
+  void cursors(CLI::App* g) {
+    auto* o = add(g, "consumers", "List the cursors of all nodes and instances in a journal, with their lag", [this] {
+      if (consumer_.empty()) return journal_consumers(c, name_);
+      return journal_remove_cursor(c, {name_, consumer_ == "-" ? "" : consumer_, instance_});
+    });
+    o->add_option("NAME", name_, "The name of the journal")->required();
+    auto* remove = o->add_option("--remove", consumer_, "Delete this consumer's cursor on this node")
+                       ->type_name("CONSUMER")
+                       ->check(not_empty());
+    add_instance(o)->needs(remove);
+    auto* s =
+        add(g, "skip-gap", "Move a cursor past the entries that have expired, without skipping retained ones", [this] {
+          return journal_skip_gap(c, {name_, consumer_, instance_});
+        });
+    s->add_option("NAME", name_, "The name of the journal")->required();
+    add_consumer(s, consumer_);
+    add_instance(s);
+    add(g, "list", "List the journals, with their retained entries and their consumers' lag",
+        [this] { return journal_list(c); });
+  }
+
   /// A number alone would mean seconds, which deletes the entries of an operator who meant days.
   static std::string has_unit(const std::string& duration) {
     const bool is_number = duration.find_first_not_of("0123456789.") == std::string::npos;
@@ -107,7 +123,13 @@ class journal_words : word_group {
         ->check(not_empty());
   }
 
-  std::string lock_, name_, type_, text_, key_, consumer_;
+  CLI::Option* add_instance(CLI::App* to) {
+    return to->add_option("--instance", instance_, "Change a cursor of this named instance instead of this node")
+        ->type_name("APPLICATION/INSTANCE")
+        ->check(not_empty());
+  }
+
+  std::string lock_, name_, type_, text_, key_, consumer_, instance_;
   std::uint64_t fence_ = 0, after_ = wire::from_now;
   journal_process_options process_;
   std::uint32_t characters_ = 0, max_ = 10;
@@ -122,13 +144,20 @@ void add_journal_words(grammar& g) {
   g.add_example("journal append", "coterie journal append orders created 'order 17' --idempotency-key order-17");
   g.add_note("journal process",
              "The command reads one JSON object per line from standard input. Entries are delivered again after a "
-             "failure, a forwarded signal or a crash, so the command must be idempotent.");
+             "failure, a forwarded signal or a crash, so the command must be idempotent. If unprocessed entries "
+             "have expired, every call fails until you run 'coterie journal skip-gap'.");
   g.add_example("journal process", "coterie journal process orders --consumer mail --follow -- ./send.py");
   g.add_note(
       "journal list",
-      "LAG is the number of entries that a node has not processed, for the three nodes with the most; --json has "
-      "all nodes. It omits named consumers, and nodes that have never processed the journal. Only the first 200 "
-      "journals are listed. The command needs no quorum.");
+      "LAG is the number of unprocessed entries, for the three cursors with the most; --json has the others too. A ~ "
+      "marks an estimate. Of more than 200 journals, those with the worst lag are listed. The command needs no "
+      "quorum.");
+  g.add_note(
+      "journal consumers",
+      "The name - stands for a default cursor. COUNT includes expired entries, and OLDEST is the age of the first "
+      "unprocessed one. A removed cursor starts again at the oldest retained entry.");
+  g.add_example("journal consumers", "coterie journal consumers orders --remove mail --instance shop/web-1");
+  g.add_example("journal skip-gap", "coterie journal skip-gap orders --consumer mail");
   g.add_example("journal set", "coterie journal set orders --retention 7d");
   g.add_example("journal follow", "coterie journal follow orders --all");
 }

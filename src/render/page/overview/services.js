@@ -4,7 +4,7 @@ import {sparkline} from '../core/charts.js';
 import {cut, h, put} from '../core/dom.js';
 import {full, instanceName, lasts, list, many, number, rounded, tagText, time} from '../core/format.js';
 import {href, instanceOrNode, link} from '../core/routes.js';
-import {choose, first, head, left_out, more, none, order, table, total} from '../core/tables.js';
+import {choose, first, head, left_out, more, none, order, table, total, visible} from '../core/tables.js';
 
 export function drawQueues(d) {
   const queues = list(d.queues?.shown);
@@ -70,15 +70,32 @@ function matrix(id, d, {about, odd, cell, width, others}) {
     nodes.size > shown.length && h('p.note', null, `${number(nodes.size - shown.length)} other nodes ${others}.`)];
 }
 
+const lag = c => h(c.behind || c.gap ? 'span.warn' : 'span.dim', null, `${c.estimated ? '~' : ''}${number(c.behind)}${c.gap ? ' (gap)' : ''}`);
+
+/// The named consumers of nodes and the cursors of instances, beginning with the oldest unprocessed entry.
+function consumers(d) {
+  const all = list(d.journals.shown).flatMap(j => list(j.consumers).map(c => ({...c, journal: j.name})))
+    .sort((a, b) => b.oldest_ms - a.oldest_ms);
+  const row = c => h('tr', null,
+    first(cut(c.journal)),
+    h('td', null, cut(c.consumer ?? '–')),
+    h('td', null, c.instance ? link('instance', c.instance) : cut(c.node)),
+    h('td.number.main', {'data-unit': 'unprocessed'}, lag(c)),
+    h('td.number', {'data-lead': 'for'}, c.behind && !c.gap ? lasts(c.oldest_ms) : null));
+  return all.length > 0 && [table('rows.fixed.consumers', ['Journal', 'Consumer', 'Node or instance', '#Lag', '#Oldest'], visible('consumers', all).map(row)),
+    more('consumers', all.length)];
+}
+
 export function drawJournals(d) {
   if (!total(d.journals)) return none('Journals', 'There are no journals. To create one: ', 'coterie journal append NAME TYPE MESSAGE');
   put('journals', head('Journals', 'consumer lag: unprocessed entries on each node'),
     matrix('journals', d, {
       about: [['Journal', j => cut(j.name), ''], ['Last entry', j => number(j.last), '.number.spare'], ['Retained', j => number(j.retained), '.number.spare']],
       odd: n => n.behind ?? 0,
-      cell: n => (n.behind ? h('span.warn', null, number(n.behind)) : h('span.dim', null, '0')),
+      cell: lag,
       width: 3, others: 'have the same lag or less'}),
-    left_out(d.journals, 'the first journals', 'coterie journal count NAME', 'To inspect another journal'));
+    consumers(d),
+    left_out(d.journals, 'the journals with the worst lag', 'coterie journal consumers NAME', 'To inspect another journal'));
 }
 
 export function drawCaches(d) {
