@@ -22,6 +22,7 @@ class Relay:
     def __init__(self, path: pathlib.Path, node: pathlib.Path) -> None:
         self.address, self.node = str(path), str(node)
         self.fault, self.losing = "", b""
+        self.requests = 0  # It counts a long request once for each part that arrives.
         self.changed = threading.Condition()
         self.connections: list[threading.Thread] = []
         self.clients: list[socket.socket] = []
@@ -63,6 +64,7 @@ class Relay:
                     self.changed.wait_for(lambda: self.fault != "stall")
                     fault, losing = self.fault, self.losing
                 data = client.recv(1 << 16)
+                self.requests += bool(data)
                 if fault == "cut" or fault == "lose" and data.startswith(losing):
                     is_lost.set()
                 if fault == "proxy":

@@ -1,10 +1,14 @@
 """Index feeds, and the rewinding of cursors."""
 
-from expect import equal
+import threading
+import time
+
+from expect import equal, equals
 from rules import rule
-from scripted_node import EPOCH, ScriptedNode
+from scenarios.indexes import reach_longest_backoff
+from scripted_node import EPOCH, STATUS, ScriptedNode
 from waiting import eventually
-from wire import hold, ok, refuse, when
+from wire import Request, hold, ok, refuse, when
 
 STEP = "GET index-feeds"
 
@@ -35,6 +39,46 @@ def error_in_replay(node: ScriptedNode) -> None:
     feed = node.connect(on_error=True).index_feed(name="j", limit=10, position=5)
     feed.take().finish(outcome="throw", reason="the disk is full")
     node.wait(STEP, after="-6")
+
+
+@rule("Feed an index", "An idle feed is current for one poll in five seconds, but not while its node is silent", slow=True, timing=True)
+def silent_node(node: ScriptedNode) -> None:
+    def after_wait(request: Request) -> None:
+        threading.Timer(int(request.wait_ms or 0) / 1000, empty, [request]).start()
+
+    empty = ok(items=[], after=5, behind=0, history=1)
+    node.on(STEP, empty, after_wait, after_wait, hold)
+    feed = node.connect().index_feed(name="j", limit=10, position=5)
+    eventually(lambda: feed.index_progress()["state"], equals("current"))
+    eventually(lambda: feed.index_progress()["state"] != "current", closely=True)
+    first, _, _, unanswered = node.seen(STEP)[:4]
+    assert unanswered.arrived - first.arrived > 9.5 and 4.5 < time.monotonic() - unanswered.arrived < 7
+    node.on(STEP, when(lambda request: request.wait_ms, after_wait, empty))
+    eventually(lambda: feed.index_progress()["state"], equals("current"))
+
+
+@rule("Feed an index", "A backoff ends when the node regains a quorum, and only then", slow=True, timing=True)
+def regained_quorum(node: ScriptedNode) -> None:
+    def keep_quorum(has_quorum: bool) -> None:
+        """Keeps the node in this state for long enough that the feed notices it."""
+        node.has_quorum = has_quorum
+        node.on(STATUS, ok(node="n", cluster="c", ready=has_quorum, quorum=has_quorum, state="active"))
+        time.sleep(3)
+
+    node.on(STEP, when(lambda request: request.after, ok(items=[], after=5, behind=0, history=1),
+                       ok(items=[], after=5, behind=0, history=1, rebuild={"position": 5, "oldest": 0, "gap": False})))
+    node.on("GET journals", ok(items=[], after=5, behind=0, next=None, gap=False))
+    feed = node.connect(on_error=True).index_feed(name="j", limit=10)
+    feed.take().finish(outcome="throw", reason="the database is down")
+    eventually(lambda: feed.index_progress()["state"], equals("retrying"))
+    reach_longest_backoff(feed)
+    for _ in range(2):
+        for has_quorum in (True, False):
+            keep_quorum(has_quorum)
+            assert feed.events.empty()
+        keep_quorum(True)
+        assert not feed.events.empty()
+        feed.take().finish(outcome="throw", reason="the index is broken")
 
 
 @rule("Rewind the cursors of a new data directory", "A request that a fallback node refuses returns to the managed node",

@@ -3,13 +3,12 @@
 import itertools
 
 from expect import equal, equals, fails
-from protocol.workers import READ, journal_entry
+from protocol.workers import READ, READY, journal_entry
 from rules import rule
 from scripted_node import EPOCH, GET, INVALIDATE
 from waiting import eventually
 from wire import drop, hold, ok, problem, refuse, stream, when
 
-READY = {"type": "ready", "ticket": "w.0"}
 ENTRY = "GET entry"
 
 

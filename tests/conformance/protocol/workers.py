@@ -2,11 +2,12 @@
 
 from expect import equal, equals
 from rules import rule
-from scripted_node import CLOSE, EPOCH, POLL, REGISTER, RESULTS, STATUS
+from scripted_node import CLOSE, EPOCH, POLL, REGISTER, RESULTS, STATUS, ScriptedNode
 from waiting import eventually
 from wire import drop, hold, ok, proxy, refuse, stream, when
 
-CURSOR, READ = "POST session/cursors", "GET journals"
+CURSOR, READ, CONSUME = "POST session/cursors", "GET journals", "POST work/journals"
+READY = {"type": "ready", "ticket": "w.0"}
 
 
 def journal_entry(number):
@@ -224,6 +225,39 @@ def taken_cursor(node):
     batch = node.connect(instance="one").process(name="j", consumer="c", limit=9).take()
     batch.finish(outcome="done")
     equal((batch.messages, node.wait("PUT session/cursors").position, node.distinct(CURSOR, "number")[:2]), (["4"], "4", [1, 2]))
+
+
+def work_line(number: int) -> dict[str, object]:
+    return {"type": "work", "ticket": "w.9", "entries": [journal_entry(number)]}
+
+
+@rule("Journal cursors", "A gap at a node's cursor is acknowledged after its handler has returned, even on a later stream")
+def acknowledged_gap(node: ScriptedNode) -> None:
+    gap = {"type": "gap", "first": 2, "last": 5}
+    node.on(CONSUME, stream(READY, gap | {"ticket": "w.1"}))
+    worker = node.connect().process(name="j", consumer="c", limit=9, on_gap=True)
+    handling = worker.take()
+    equal((handling.gap, node.wait(CONSUME).headers.get("coterie-gaps"), node.results()), ([2, 5], "acknowledge", {}))
+    node.on("POST results", when(lambda result: result.json["ticket"] == "w.1", drop, ok()))
+    node.on(CONSUME, stream(READY, gap | {"ticket": "w.2"}))
+    handling.finish(outcome="done")
+    equal(node.wait_result("w.1"), "done")
+    drop(node.wait(CONSUME))
+    eventually(lambda: "w.2" in node.results() or not worker.events.empty())
+    if "w.2" not in node.results():  # A client may report the gap again.
+        worker.take().finish(outcome="done")
+    equal(node.wait_result("w.2"), "done")
+
+
+@rule("Journal cursors", "A gap without a ticket is reported, and has no result")
+def gap_without_ticket(node: ScriptedNode) -> None:
+    node.on(CONSUME, stream(READY, {"type": "gap", "first": 2, "last": 5}, work_line(6)))
+    worker = node.connect().process(name="j", consumer="c", limit=9, on_gap=True)
+    for field, expected in (("gap", [2, 5]), ("messages", ["6"])):
+        item = worker.take()
+        equal(getattr(item, field), expected)
+        item.finish(outcome="done")
+    equal((node.wait_result("w.9"), list(node.results())), ("done", ["w.9"]))
 
 
 @rule("Wait until entries are visible", "Later reads name the last entry that was visible", timing=True)

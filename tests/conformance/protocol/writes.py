@@ -56,7 +56,10 @@ def automatic_keys(node):
     client = node.connect()
     for key in (None, "own"):
         client.add(name="q", message="1", key=key)
-    equal(node.distinct(ADD, "sequence"), ["1 0 0 automatic", "2 1 0"])
+        client.append(name="j", message="1", key=key)
+        client.append_all(name="j", messages=["1"], key=key)
+    equal(node.distinct(ADD, "sequence"), ["1 0 0 automatic", "4 3 0"])
+    equal(node.distinct(APPEND, "sequence"), ["2 1 0 automatic", "3 2 0 automatic", "5 4 0", "6 5 0"])
 
 
 @rule("Write exactly once", "An indeterminate add offers the key with which it can be repeated", unsupported=("Java",))
@@ -105,7 +108,8 @@ def resend(node, case):
         node.end_session(handle)
     assert writing.take() in (3, [3])
     equal({(one.handle, one.resent_after) for one in node.seen(route)}, {("h1", None), ("h2", "10"), ("h3", "10")})
-    equal((node.distinct(route, "sequence", handle="h3"), len(node.distinct(route, "idempotency_key"))), (["1 0 0"], 1))
+    sequence = "1 0 0 automatic" if route == APPEND else "1 0 0"  # A journal keeps automatic keys apart from the application's.
+    equal((node.distinct(route, "sequence", handle="h3"), len(node.distinct(route, "idempotency_key"))), ([sequence], 1))
 
 
 @rule("Resend a write in a later session", "A refused resend is indeterminate", {

@@ -10,9 +10,13 @@ from catalog import scenario
 from expect import CLOSED, TIMEOUT, equal, equals, fails
 from nodes import COTERIE
 from ports import free_ports
+from relay import Relay
 from remote import CLIENT_TIMERS, Remote
 from testbed import Testbed
 from waiting import eventually
+
+# A feed's progress shows each change within five seconds. The rest is for a poll that is in flight, and for a pause of the machine.
+PROGRESS_TIME = 15
 
 
 def finish_step(feed: Remote, *step: object, **ending: object) -> None:
@@ -109,6 +113,74 @@ def expiry(bed: Testbed) -> None:
     slow_rebuild.finish(outcome="done")
     finish_step(early, "rebuild", last, True)
     assert early.wait_current(timeout=TIMEOUT)
+
+
+def reach_longest_backoff(feed: Remote) -> None:
+    """Fails rebuilds until the feed backs off for a minute. Each request for a rebuild ends the previous backoff."""
+    for _ in range(7):
+        feed.rebuild()
+        feed.take().finish(outcome="throw", reason="the database is down")
+        eventually(lambda: feed.index_progress()["state"], equals("retrying"))
+
+
+@scenario("Journals", "An index is complete or its progress says otherwise, through a blocked callback, a gap, a crash and a partition")
+def truthful_progress(bed: Testbed) -> None:
+    def append(count: int = 1) -> int:
+        return max(writer.append(name=name, message="m") for _ in range(count))
+
+    def expect_backlog(state: str, count: int) -> None:
+        eventually(feed.index_progress, lambda progress: progress["state"] == state and progress["behind"] >= count, within=PROGRESS_TIME)
+
+    def expect_complete(last: int) -> None:
+        def advance() -> object:
+            while not feed.events.empty():
+                feed.take().finish(outcome="done")
+            return feed.index_progress()
+
+        eventually(advance, equals({"state": "current", "position": last, "behind": 0, "error": None}), within=PROGRESS_TIME)
+
+    name, writer, crashing = "indexes.truthful", bed.connect("b"), bed.spawn()
+    history_start(bed)
+    start = append()
+    feed = bed.connect(driver=crashing).index_feed(name=name, limit=1, position=start)
+    expect_complete(start)
+
+    stored = append()
+    blocked = feed.take()
+    for backlog in (4, 7):
+        append(3)
+        expect_backlog("catching_up", backlog)
+
+    expire_all(bed, name)
+    blocked.finish(outcome="done")
+    equal(feed.take().step[::2], ["rebuild", True])
+    append(2)
+    expect_backlog("rebuilding", 2)
+
+    crashing.kill()
+    relay = Relay(bed.folder / "truthful.sock", bed.folder / "a/api.sock")
+    feed = bed.connect(addresses=[relay.address], on_error=True).index_feed(name=name, limit=1, position=stored)
+    rebuilding = feed.take()
+    equal((rebuilding.step[::2], feed.index_progress()["state"]), (["rebuild", True], "rebuilding"))
+    rebuilding.finish(outcome="done")
+    expect_complete(append())
+
+    # The client is partitioned from its node.
+    relay.inject("stall")
+    eventually(lambda: feed.index_progress()["state"] != "current", within=PROGRESS_TIME)
+    last = append()
+    relay.inject()
+    expect_complete(last)
+
+    # The node is partitioned from its peers while the feed backs off.
+    reach_longest_backoff(feed)
+    bed.isolate("a")
+    last, requests = append(), relay.requests
+    eventually(lambda: relay.requests > requests + 5 or not feed.events.empty())  # The feed has noticed the partition.
+    assert feed.index_progress()["state"] != "current"
+    bed.repair("a")
+    bed.await_nodes()
+    expect_complete(last)
 
 
 def has_stopped(data: pathlib.Path) -> bool:
