@@ -2,8 +2,10 @@ package coterie;
 
 import coterie.internal.Context;
 import coterie.internal.Json;
+import coterie.internal.Loop;
 import coterie.internal.Problem;
 import coterie.internal.Threads;
+import coterie.internal.transport.Addresses;
 import coterie.internal.transport.Request;
 import java.time.Duration;
 import java.util.List;
@@ -11,6 +13,7 @@ import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
 
 /**
  * Passes a journal's entries to a local {@link Index} in the background, until it or its client is
@@ -19,6 +22,11 @@ import java.util.function.BooleanSupplier;
 public final class IndexFeed implements AutoCloseable {
   /** This bounds the time that a frozen node can cost. */
   private static final Duration POLL = Duration.ofSeconds(5);
+  /** A feed is current for this long after a read, which lets the next poll's response arrive. */
+  private static final long CURRENT_TIME = POLL.plusMillis(500).toNanos();
+  /** A poll that starts later than this after a read might outlast CURRENT_TIME. */
+  private static final long LATEST_POLL = TimeUnit.MILLISECONDS.toNanos(250);
+  private static final long CHECK_INTERVAL = TimeUnit.SECONDS.toNanos(1);
   private static final long MIN_BACKOFF = TimeUnit.SECONDS.toNanos(1);
   private static final long MAX_BACKOFF = TimeUnit.MINUTES.toNanos(1);
   private static final long FOREVER = Long.MAX_VALUE / 2;
@@ -63,6 +71,12 @@ public final class IndexFeed implements AutoCloseable {
   /** The number of calls of rebuild(), and how many of them a finished rebuild covers. */
   private long requested;
   private long served;
+  /** This is null unless a method of the index is running or the feed is backing off. */
+  private Monitor monitor;
+  /** Whether the node lacked a quorum at the latest check since the last successful step. */
+  private boolean lacksQuorum;
+  /** Whether the node has regained its quorum since the latest step began. */
+  private boolean regainedQuorum;
 
   // Only the feed's thread uses these fields.
   /** This is null while there is no index. */
@@ -71,11 +85,13 @@ public final class IndexFeed implements AutoCloseable {
   private boolean mustAsk = true;
   /** Whether the previous step was a rebuild. */
   private boolean wasRebuilt;
+  /** The System.nanoTime() at which the latest step was read. */
+  private long readAt;
 
   /**
    * The methods through which a feed maintains your index. They all run on the feed's thread. If
-   * one throws, the feed reports that to {@link Coterie.Builder#onError} and backs off. It then
-   * calls {@link #position} to find out where to resume.
+   * one throws, the feed reports that to {@link Coterie.Builder#onError} and backs off, at most
+   * until its node regains a quorum. It then calls {@link #position} to find out where to resume.
    */
   public interface Index {
     /** Returns the id that is stored with the index, or 0 if there is no index. */
@@ -106,6 +122,9 @@ public final class IndexFeed implements AutoCloseable {
    * The current activity of a feed. {@code CURRENT} and {@code CATCHING_UP} are healthy, and a busy
    * feed alternates between them. While {@code REBUILDING}, the index may be incomplete.
    * {@code RETRYING} follows a failure, and {@code STOPPED} is final.
+   *
+   * <p>A feed is not {@code CURRENT} while a method of the index runs, or if no node has responded
+   * for about five seconds.
    */
   public enum State { REBUILDING, CATCHING_UP, CURRENT, RETRYING, STOPPED }
 
@@ -113,10 +132,59 @@ public final class IndexFeed implements AutoCloseable {
    * The status of a feed.
    *
    * @param position the id of the last indexed entry
-   * @param behind the number of entries that followed it at the latest read
+   * @param behind the number of entries that follow it, which is updated about once a second while
+   *     a method of the index runs or the feed backs off
    * @param error the latest failure, until the feed has recovered
    */
   public record Progress(State state, long position, long behind, Optional<String> error) { }
+
+  /** Checks the backlog and the node's quorum on the loop, while the feed's thread cannot read. */
+  private final class Monitor {
+    private final Loop loop = client.transport().loop();
+    private final Loop.Timer timer = loop.timer(this::check);
+
+    /** The caller must hold the lock. */
+    void start(long delay) {
+      monitor = this;
+      loop.post(() -> timer.setIn(delay));
+    }
+
+    /** The caller must hold the lock. */
+    void stop() {
+      monitor = null;
+      loop.post(timer::cancel);
+    }
+
+    private void check() {
+      fetch(Addresses.briefStatus(), status -> {
+        boolean hasQuorum = status != null && status.flag("quorum");
+        regainedQuorum |= lacksQuorum && hasQuorum;
+        lacksQuorum = !hasQuorum;
+        count();
+      });
+    }
+
+    private void count() {
+      var request = Request.get("journals", journal).option("after", progress.position());
+      fetch(request.option("limit", 1), page -> {
+        if (page != null) {
+          long behind = page.list("items").size() + page.number("behind");
+          show(progress.state(), progress.position(), behind);
+        }
+        timer.setIn(CHECK_INTERVAL);
+      });
+    }
+
+    /** Passes the response or null to the callback, under the lock and unless this has stopped. */
+    private void fetch(Request request, Consumer<Json> callback) {
+      var limit = Duration.ofNanos(client.options().attemptTimeout());
+      client.transport().fetch(request.once().within(limit), (response, error) -> update(() -> {
+        if (monitor == this) {
+          callback.accept(response);
+        }
+      }));
+    }
+  }
 
   IndexFeed(Client client, String journal, Index index, int batchSize) {
     this.client = client;
@@ -216,16 +284,20 @@ public final class IndexFeed implements AutoCloseable {
       progress = new Progress(State.RETRYING, progress.position(), progress.behind(),
           Optional.of(error.getMessage()));
       long seen = requested;
-      await(nanos, () -> stop.isSet() || requested > seen);
+      new Monitor().start(0);
+      await(nanos, () -> stop.isSet() || requested > seen || regainedQuorum);
+      monitor.stop();
     }
   }
 
   private void step() throws Problem {
+    update(() -> regainedQuorum = false);
     if (mustAsk) {
       long stored = storedPosition();
       boolean isReplaying = position != null && position < 0;
       position = stored == 0 ? null : Long.valueOf(isReplaying ? -stored - 1 : stored);
       mustAsk = false;
+      update(() -> show(progress.state(), stored, progress.behind()));
     }
     long seen;
     boolean isRequested;
@@ -262,10 +334,13 @@ public final class IndexFeed implements AutoCloseable {
     wasRebuilt = false;
     update(() -> {
       isVerified = true;
+      lacksQuorum = false;
       history = step.number("history");
-      var state = behind > 0 ? State.CATCHING_UP : State.CURRENT;
+      // The monitor may have counted entries that arrived during the call.
+      long left = entries.isEmpty() ? behind : Math.max(behind, progress.behind() - entries.size());
+      var state = left == 0 && sinceRead() < CURRENT_TIME ? State.CURRENT : State.CATCHING_UP;
       // A replay may have negative positions.
-      progress = new Progress(state, Math.max(after, -after - 1), behind, Optional.empty());
+      progress = new Progress(state, Math.max(after, -after - 1), left, Optional.empty());
     });
   }
 
@@ -296,32 +371,44 @@ public final class IndexFeed implements AutoCloseable {
   }
 
   private <T> T invoke(String name, Callable<T> method) throws Problem {
+    update(() -> new Monitor().start(CHECK_INTERVAL));
     try {
       return method.call();
     } catch (Throwable e) {
       mustAsk = true;
       throw new Problem("index_failed", "the index's method " + name + " failed: " + e, e);
+    } finally {
+      update(() -> monitor.stop());
     }
   }
 
-  /** Returns null if the feed has to stop or to rebuild instead. */
+  /** Returns null if the feed has to stop or to rebuild instead, or is no longer current. */
   private Json nextStep(Long after, long seen) throws Problem {
     var request = Request.get("index-feeds", journal).option("after", after)
         .option("limit", batchSize);
-    if (after != null && progress().state() == State.CURRENT) {
+    boolean isCurrent = progress().state() == State.CURRENT;
+    if (after != null && isCurrent && sinceRead() < LATEST_POLL) {
       request.option("wait_ms", POLL).taking(POLL).followingState();
     }
     var reading = client.calls().send(request);
     var isSettled = new boolean[1];
     reading.onSettled((response, error) -> update(() -> isSettled[0] = true));
     synchronized (lock) {
-      await(FOREVER, () -> isSettled[0] || stop.isSet() || requested > seen);
+      long limit = isCurrent ? CURRENT_TIME - sinceRead() : FOREVER;
+      if (!await(limit, () -> isSettled[0] || stop.isSet() || requested > seen)) {
+        show(State.CATCHING_UP, progress.position(), progress.behind());
+      }
       if (!isSettled[0] || stop.isSet()) {
         client.calls().abort(reading, Problem.interrupted());
         return null;
       }
     }
+    readAt = System.nanoTime();
     return reading.join().json();
+  }
+
+  private long sinceRead() {
+    return System.nanoTime() - readAt;
   }
 
   /** The caller must hold the lock. */
