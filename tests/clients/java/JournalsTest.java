@@ -23,6 +23,10 @@ final class JournalsTest extends Fixture {
     var items = IntStream.range(0, 5).mapToObj(i -> new Journal.Item("t", ODD + i)).toList();
     var ids = a.journal("j").append(items, "key", null);
     assertEquals(ids, b.journal("j").append(items, "key", null));
+    var duplicate = assertThrows(DuplicateEntryException.class,
+        () -> b.journal("j").append(items.subList(0, 3), "key", null));
+    assertEquals(ids, duplicate.ids());
+    assertEquals(ids.get(0), duplicate.id());
     eventually(() -> b.journal("j").read(0, 9).entries(), all -> all.size() == 5);
     var page = b.journal("j").read(0, 2);
     assertTrue(page.more() && !page.gap() && page.after() == ids.get(1));
@@ -75,22 +79,70 @@ final class JournalsTest extends Fixture {
     assertEquals(ids, seen);
   }
 
-  @Test
-  void namedInstanceThrowsAGapAndMovesItsCursorPastIt() throws Exception {
-    var call = beside(() -> assertThrows(GapException.class,
-        () -> named.journals().processEntries("j", "c", 9, LONG, entries -> Result.done())));
-    mock.expect("POST", "session/cursors").commit(3, "{'position':1,'trimmed':6}");
-    mock.expect("PUT", "session/cursors/?name=j&consumer=c&position=6&release=true")
-        .commit(4, "{}");
-    assertEquals(new Journal.Gap(2, 6), done(call).gap());
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void thrownGapIsPassedOnlyByTheSameClientAndOnlyAsReported(boolean isNamed) throws Exception {
+    var name = "thrown." + isNamed;
+    try (var first = consumer(isNamed); var second = consumer(isNamed)) {
+      startCursor(first, name);
+      long lost = appendAndExpire(name);
+      assertEquals(lost, pollGap(first, name).last());
+      assertEquals(lost, pollGap(second, name).last());
+      long later = appendAndExpire(name);
+      assertEquals(new Journal.Gap(lost + 1, later), pollGap(second, name));
+      a.journal(name).append("t", "retained");
+      assertEquals(1, second.journals().processEntries(name, "c", 9, LONG, all -> Result.done()));
+    }
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void failedGapCallbackIsCalledAgainButAGapExceptionIsNot(boolean isNamed) throws Exception {
+    var name = "callback." + isNamed;
+    try (var client = consumer(isNamed)) {
+      startCursor(client, name);
+      long lost = appendAndExpire(name);
+      var failing = client.journal(name).process("c", 9, new Journal.Processor() {
+        @Override
+        public Result handle(List<Journal.Entry> entries) {
+          return Result.done();
+        }
+
+        @Override
+        public void onGap(Journal.Gap gap) {
+          throw new IllegalStateException("the rebuild has failed");
+        }
+      });
+      assertTrue(failing.ended().await(LONG));
+      var unhandled = client.journal(name).process("c", 9, entries -> Result.done());
+      assertTrue(unhandled.ended().await(LONG));
+      assertEquals(lost, ((GapException) unhandled.failure().get()).gap().last());
+      a.journal(name).append("t", "retained");
+      assertEquals(1, client.journals().processEntries(name, "c", 9, LONG, all -> Result.done()));
+    }
   }
 
   @Test
-  void processEntriesThrowsAGapWithoutASession() throws Exception {
-    var call = beside(() -> assertThrows(GapException.class,
-        () -> plain.journals().processEntries("j", "c", 9, LONG, entries -> Result.done())));
-    mock.next().stream("'type':'ready','ticket':'w.0'", "'type':'gap','first':2,'last':6");
-    assertEquals(new Journal.Gap(2, 6), done(call).gap());
+  void processEntriesThrowsEveryGapThatHasNoTicket() throws Exception {
+    for (int i = 0; i < 2; i++) {
+      var call = beside(() -> pollGap(plain, "j"));
+      mock.next().stream("'type':'ready','ticket':'w.0'", "'type':'gap','first':2,'last':6");
+      assertEquals(new Journal.Gap(2, 6), done(call));
+    }
+  }
+
+  @Test
+  void processEntriesNeedsAnInstanceNameIfAnyAddressIsTcp() {
+    var builder = builder("a").addresses(FOLDER.resolve("a").toString(), System.getenv("PLAIN"));
+    try (var unnamed = builder.connect(); var sessionless = builder.sessions(false).connect()) {
+      var error = fails("bad_argument",
+          () -> unnamed.journals().processEntries("tcp", 9, all -> Result.done()));
+      assertTrue(error.getMessage().contains("COTERIE_INSTANCE"), error::getMessage);
+      unnamed.journal("tcp").append("t", "m");
+      assertEquals(1L, unnamed.journal("tcp").count("c"));
+      assertEquals(1,
+          sessionless.journals().processEntries("tcp", "c", 9, LONG, all -> Result.done()));
+    }
   }
 
   @Test
@@ -123,6 +175,30 @@ final class JournalsTest extends Fixture {
     mock.next().stream("'type':'ready','ticket':'w.0'",
         "'type':'work','ticket':'w.1','entries':[]");
     eventually(() -> closed.getCount() == 0);
+  }
+
+  private static Coterie consumer(boolean isNamed) {
+    return builder("a").instance(isNamed ? "gaps" : null).onError(error -> { }).connect();
+  }
+
+  private static void startCursor(Coterie client, String name) {
+    client.journal(name).append("t", "processed");
+    assertEquals(1, client.journals().processEntries(name, "c", 9, LONG, all -> Result.done()));
+  }
+
+  /** Returns the id of a new entry, once the journal has deleted it. */
+  private long appendAndExpire(String name) throws Exception {
+    var journal = a.journal(name);
+    long id = journal.append("t", "lost");
+    journal.setRetention(Duration.ofSeconds(1));
+    eventually(() -> journal.read(0, 1).entries(), List::isEmpty);
+    journal.setRetention(Duration.ofHours(1));
+    return id;
+  }
+
+  private static Journal.Gap pollGap(Coterie client, String name) {
+    return assertThrows(GapException.class,
+        () -> client.journals().processEntries(name, "c", 9, LONG, all -> Result.done())).gap();
   }
 
   private static void pollJournal(Coterie client, String name) {

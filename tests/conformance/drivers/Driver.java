@@ -55,6 +55,7 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
@@ -122,6 +123,27 @@ public final class Driver {
         return result;
       } finally {
         events.accept(List.of(name, ending));
+      }
+    }
+  }
+
+  /** Announces each batch as a work item, and with `on_gap` also each gap. */
+  private final class Batches implements Journal.Processor {
+    @Override
+    public Result handle(List<Journal.Entry> entries) throws Exception {
+      return Driver.this.handle(null, null, Map.of("messages", messages(entries)));
+    }
+
+    @Override
+    public void onGap(Journal.Gap gap) {
+      if (!r.flag("on_gap")) {
+        Journal.Processor.super.onGap(gap);
+      }
+      var range = List.of(gap.first(), gap.last());
+      try {
+        announce(r.number("id"), null, null, Map.of("gap", range)).get();
+      } catch (InterruptedException | ExecutionException e) {
+        throw new IllegalStateException(e);
       }
     }
   }
@@ -249,13 +271,15 @@ public final class Driver {
           .listen(leader -> emit(orNull(leader.map(Election.Leader::label)))));
       case "held" -> ((Hold) target).isValid();
 
-      case "append" -> c.journal(name).append("entry", r.text("message"));
+      case "append" -> r.has("key") ? append(List.of(r.text("message"))).get(0)
+          : c.journal(name).append("entry", r.text("message"));
+      case "append_all" -> appendAll();
       case "read" -> messages(c.journal(name).read(r.number("after"), 100).entries());
       case "follow" -> keep(c.journal(name).follow(r.number("after"))
           .listen(event -> emit(event instanceof Journal.Gap gap
               ? List.of(gap.first(), gap.last()) : ((Journal.Entry) event).message())));
-      case "process" -> keep(c.journal(name).process(r.text("consumer"), (int) r.number("limit"),
-          entries -> handle(null, null, Map.of("messages", messages(entries)))));
+      case "process" ->
+          keep(c.journal(name).process(r.text("consumer"), (int) r.number("limit"), new Batches()));
       case "peek" -> messages(c.journal(name).peek(r.text("consumer"), 100));
       case "count" -> c.journal(name).count(r.text("consumer"));
 
@@ -486,6 +510,19 @@ public final class Driver {
     var transaction = c.values().transaction().ifRevision(key, r.number("if_revision"));
     r.object("puts").asTexts().forEach(transaction::put);
     return transaction.commit().revision();
+  }
+
+  private List<Long> append(List<String> messages) {
+    var items = messages.stream().map(message -> new Journal.Item("entry", message)).toList();
+    return c.journal(name).append(items, r.optionalText("key").orElse(null), null);
+  }
+
+  private Object appendAll() {
+    try {
+      return append(r.texts("messages"));
+    } catch (DuplicateEntryException e) {
+      return Map.of("duplicate_of", e.id(), "ids", e.ids());
+    }
   }
 
   private Object credit() {

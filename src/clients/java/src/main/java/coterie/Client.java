@@ -41,6 +41,8 @@ final class Client {
   private final Set<Part> parts = new HashSet<>();
   private final Set<CursorTurn.Cursor> claimedCursors = new HashSet<>();
   private final Map<CursorTurn.Cursor, Long> cursorPositions = new LruMap<>(1000);
+  private final Map<CursorTurn.Cursor, Journal.Gap> thrownGaps =
+      Collections.synchronizedMap(new LruMap<>(1000));
   /** The cursors whose rewind is over, or null unless they belong to a data directory. */
   private volatile Set<CursorTurn.Cursor> rewound;
   /** The id of the last entry that waitVisible has covered, for each journal. */
@@ -231,6 +233,11 @@ final class Client {
   /** Returns the modifiable set of cursors that are in use. Only the loop may call this. */
   Set<CursorTurn.Cursor> claimedCursors() {
     return claimedCursors;
+  }
+
+  /** Returns the modifiable map of the gaps that were thrown and are not acknowledged yet. */
+  Map<CursorTurn.Cursor, Journal.Gap> thrownGaps() {
+    return thrownGaps;
   }
 
   /** Ties the instance's cursors to the data directory of the managed node. */

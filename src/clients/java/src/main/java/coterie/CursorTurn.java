@@ -85,7 +85,9 @@ final class CursorTurn implements Session.Participant, Feed.Reader {
   /** Returns the position after this result for this line. */
   long positionAfter(Json line, Result result) {
     if (line.has("last")) {
-      return line.number("last");
+      long last = line.number("last");
+      long upto = result.upto() == null ? last : Math.min(result.upto(), last);
+      return result.is("done") ? Math.max(position, upto) : position;
     }
     var entries = line.objects("entries", Journal.Entry::of);
     int count = Journal.countDone(entries, result);
@@ -185,7 +187,8 @@ final class CursorTurn implements Session.Participant, Feed.Reader {
   }
 
   private void offerGap(long last) {
-    offer(Json.of(Map.of("type", "gap", "first", position + 1, "last", last, "more", true)));
+    offer(Json.of(Map.of("type", "gap", "first", position + 1, "last", last, "more", true,
+        "ticket", "cursor")));
   }
 
   private void offer(Json line) {

@@ -1,6 +1,7 @@
 package coterie;
 
 import coterie.internal.Problem;
+import java.util.List;
 
 /** Creates the exceptions that the application sees. */
 final class Errors {
@@ -18,7 +19,8 @@ final class Errors {
     var cause = problem.getCause() instanceof Problem inner ? of(inner) : problem.getCause();
     var message = problem.getMessage();
     if (problem.code().equals("exists") && problem.document().has("id")) {
-      return new DuplicateEntryException(message, problem.document().number("id"));
+      return new DuplicateEntryException(message, problem.document().has("ids")
+          ? problem.document().numbers("ids") : List.of(problem.document().number("id")));
     }
     return switch (problem.code()) {
       case "indeterminate" -> new IndeterminateException(message, cause);

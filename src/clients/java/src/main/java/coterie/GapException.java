@@ -1,8 +1,9 @@
 package coterie;
 
 /**
- * Thrown when journal entries were deleted before a consumer processed them. It is thrown only once
- * for each deleted range.
+ * Thrown when journal entries were deleted before a consumer processed them. The cursor stays
+ * before the gap until the same client next processes that journal as that consumer. If the
+ * application exits or closes its client first, the gap is reported again.
  */
 public final class GapException extends CoterieException {
   private static final long serialVersionUID = 1;

@@ -8,13 +8,11 @@ import coterie.internal.transport.Failure;
 import coterie.internal.transport.Response;
 import coterie.internal.transport.Transport;
 import java.time.Duration;
-import java.util.List;
 import java.util.Optional;
-import java.util.function.Function;
 import java.util.function.Supplier;
 
 /** The blocking operations on one of a named instance's replicated journal cursors. */
-final class InstanceCursor {
+final class InstanceCursor implements Journals.Turn {
   private final Client client;
   private final Transport transport;
   private final Calls calls;
@@ -88,46 +86,19 @@ final class InstanceCursor {
     finish("now");
   }
 
-  int process(int limit, Duration wait, Function<List<Journal.Entry>, Result> processor) {
-    var line = take(limit, wait);
-    if (line == null) {
-      return 0;
-    }
-    if (line.has("last")) {
-      var gap = new GapException(Journal.Gap.of(line));
-      finishAfter(gap, line);
-      throw gap;
-    }
-    var entries = line.objects("entries", Journal.Entry::of);
-    Result result;
-    int count;
-    try {
-      result = processor.apply(entries).forBatch(entries);
-      count = Journal.countDone(entries, result);
-    } catch (Throwable e) {
-      finishAfter(e, line);
-      throw e;
-    }
+  @Override
+  public void finish(Json line, Result result) {
     finish(turn.positionAfter(line, result));
-    return count;
   }
 
-  private Json take(int limit, Duration wait) {
+  @Override
+  public Json take(int limit, Duration wait) {
     return inSession(() -> calls.await(calls.<Json>start(result -> {
       var next = new CursorTurn(client, session, cursor, limit);
       turn = next;
       result.then((line, error) -> next.cancel());
       next.start(wait, null, Failure.completing(result));
     })));
-  }
-
-  /** Releases the cursor without hiding the exception that the caller is about to throw. */
-  private void finishAfter(Throwable thrown, Json line) {
-    try {
-      finish(turn.positionAfter(line, Result.requeue()));
-    } catch (CoterieException e) {
-      thrown.addSuppressed(e);
-    }
   }
 
   private void finish(Object position) {

@@ -66,8 +66,12 @@ public final class Journal {
   @FunctionalInterface
   public interface Processor extends Handler<List<Entry>> {
     /**
-     * Called before the next batch if entries were deleted unprocessed. Return normally to
-     * continue. The default implementation throws {@link GapException}, which stops the consumer.
+     * Called before the next batch if entries were deleted unprocessed. The cursor passes the gap
+     * when this method returns normally. If it throws, the consumer stops, and the next one
+     * receives the gap again.
+     *
+     * <p>The default implementation throws {@link GapException}. After that exception, this
+     * client's next call of {@link Journal#process} for the consumer continues after the gap.
      */
     default void onGap(Gap gap) {
       throw new GapException(gap);
@@ -97,6 +101,7 @@ public final class Journal {
    *     returns the original ids
    * @param guard a lock that must still be held, or null
    * @throws LockLostException if the write has a {@link Guard} whose lock is no longer held
+   * @throws DuplicateEntryException if the key was used for another number of entries
    */
   public List<Long> append(List<Item> items, String idempotencyKey, Guard guard) {
     if (items.isEmpty()) {
@@ -106,7 +111,7 @@ public final class Journal {
         .map(item -> Map.of("type", item.type(), "message", item.message())).toList();
     var request = new Request("POST", "journal-batches", name)
         .key(idempotencyKey == null ? UUID.randomUUID().toString() : idempotencyKey)
-        .json(Map.of("entries", entries));
+        .automaticKey(idempotencyKey == null).json(Map.of("entries", entries));
     return calls.json(WriteOptions.guarded(request, guard).exactlyOnce()).numbers("ids");
   }
 
@@ -171,25 +176,19 @@ public final class Journal {
    * every entry through any node. Other clients use a position on their first node: processing
    * pauses while that node is down, and clients with the same node and consumer name split the
    * entries between them.
+   *
+   * @throws CoterieException with the code {@code bad_argument} if the client has no instance name
+   *     and any of its addresses is a TCP address, unless it has a managed node or uses no sessions
    */
   public Subscription process(String consumer, int batchSize, Processor processor) {
     Objects.requireNonNull(processor);
     var cursor = new CursorTurn.Cursor(name, consumer);
+    var gaps = new GapHandling(client, cursor);
     return Worker.start(client, processing(consumer, batchSize), 1,
         worker -> client.options().named()
             ? new CursorSupply(worker, cursor, batchSize)
             : new StreamSupply(worker, transport.nodes().get(0), worker.request()),
-        (line, stop) -> {
-          if (line.text("type").equals("gap")) {
-            processor.onGap(Gap.of(line));
-            return Result.done();
-          }
-          var entries = line.objects("entries", Entry::of);
-          var result = processor.handle(entries).forBatch(entries);
-          // This throws if the result names an entry of another batch.
-          countDone(entries, result);
-          return result;
-        });
+        (line, stop) -> handle(line, gaps, processor));
   }
 
   /**
@@ -261,8 +260,14 @@ public final class Journal {
     if (batchSize < 1) {
       throw Errors.of("bad_argument", "the batch size must be at least 1, but is " + batchSize);
     }
+    if (client.options().enabled() && !client.options().named() && !client.hasManagedNode()
+        && transport.nodes().stream().anyMatch(node -> node.path() == null)) {
+      throw Errors.of("bad_argument", "cannot process journal " + name + " over TCP without an"
+          + " instance name: set COTERIE_INSTANCE or the option instance to a name that survives"
+          + " restarts. Clients that should share the entries take the same name");
+    }
     return new Request("POST", "work/journals", name).option("consumer", consumer)
-        .option("limit", batchSize).identified();
+        .option("limit", batchSize).header("Coterie-Gaps", "acknowledge").identified();
   }
 
   static int countDone(List<Entry> entries, Result result) {
@@ -274,6 +279,31 @@ public final class Journal {
       throw new IllegalArgumentException("the batch contains no entry with id " + result.upto());
     }
     return place + 1;
+  }
+
+  private static Result handle(Json line, GapHandling gaps, Processor processor) throws Exception {
+    var acknowledgement = gaps.acknowledgeEarlier(line);
+    if (acknowledgement != null) {
+      return acknowledgement;
+    }
+    if (line.text("type").equals("gap")) {
+      var gap = Gap.of(line);
+      try {
+        processor.onGap(gap);
+      } catch (GapException e) {
+        // The callback may have failed with the gap of another journal.
+        if (e.gap().equals(gap)) {
+          gaps.onThrown(line);
+        }
+        throw e;
+      }
+      return Result.done();
+    }
+    var entries = line.objects("entries", Entry::of);
+    var result = processor.handle(entries).forBatch(entries);
+    // This throws if the result names an entry of another batch.
+    countDone(entries, result);
+    return result;
   }
 
   private Request atFirstNode(String method, String route, String consumer) {

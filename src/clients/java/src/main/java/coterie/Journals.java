@@ -44,32 +44,30 @@ public final class Journals {
    *
    * @param batchSize the maximum number of entries in the batch
    * @param wait how long to wait for entries before returning 0 without calling the processor
-   * @throws GapException if entries were deleted before they were processed; each deleted range is
-   *     reported once
+   * @throws GapException if entries were deleted before they were processed; this client's next
+   *     call for the same journal and consumer continues after that gap
+   * @throws CoterieException with the code {@code bad_argument} if the client needs an instance
+   *     name, as described for {@link Journal#process}
    */
   public int processEntries(String journal, String consumer, int batchSize, Duration wait,
       Function<List<Journal.Entry>, Result> processor) {
     var request = new Journal(client, journal).processing(consumer, batchSize);
-    var cursor = InstanceCursor.find(client, journal, consumer);
-    if (cursor.isPresent()) {
-      return cursor.get().process(batchSize, wait, processor);
-    }
-    var turn = new Turn(client, request);
-    try {
-      var line = turn.take(wait);
-      if (line == null) {
-        return 0;
+    var gaps = new GapHandling(client, new CursorTurn.Cursor(journal, consumer));
+    long deadline = System.nanoTime() + Threads.nanos(wait);
+    while (true) {
+      try (var turn = InstanceCursor.find(client, journal, consumer).map(Turn.class::cast)
+          .orElseGet(() -> new StreamTurn(client, request))) {
+        var line = turn.take(batchSize, wait);
+        if (line == null) {
+          return 0;
+        }
+        var acknowledgement = gaps.acknowledgeEarlier(line);
+        if (acknowledgement == null) {
+          return process(turn, line, gaps, processor);
+        }
+        turn.finish(line, acknowledgement);
       }
-      if (line.text("type").equals("gap")) {
-        throw new GapException(Journal.Gap.of(line));
-      }
-      var entries = line.objects("entries", Journal.Entry::of);
-      var result = processor.apply(entries).forBatch(entries);
-      int count = Journal.countDone(entries, result);
-      turn.tell(result, line.text("ticket"));
-      return count;
-    } finally {
-      turn.close();
+      wait = Duration.ofNanos(Math.max(0, deadline - System.nanoTime()));
     }
   }
 
@@ -94,8 +92,44 @@ public final class Journals {
     return Optional.ofNullable(value.get());
   }
 
+  private static int process(Turn turn, Json line, GapHandling gaps,
+      Function<List<Journal.Entry>, Result> processor) {
+    Result result;
+    int count;
+    try {
+      if (line.text("type").equals("gap")) {
+        throw new GapException(Journal.Gap.of(line));
+      }
+      var entries = line.objects("entries", Journal.Entry::of);
+      result = processor.apply(entries).forBatch(entries);
+      count = Journal.countDone(entries, result);
+    } catch (Throwable e) {
+      try {
+        turn.finish(line, Result.requeue());
+      } catch (CoterieException failure) {
+        e.addSuppressed(failure);
+      }
+      gaps.onThrown(line);
+      throw e;
+    }
+    turn.finish(line, result);
+    return count;
+  }
+
+  /** Holds a cursor for one batch or gap. */
+  interface Turn extends AutoCloseable {
+    /** Returns a batch or a gap as a line of a work stream, or null if the wait elapses first. */
+    Json take(int limit, Duration wait);
+
+    /** Moves the cursor as far as the result allows, and releases it. */
+    void finish(Json line, Result result);
+
+    @Override
+    default void close() { }
+  }
+
   /** A stream of work for one batch. Closing it leaves the position where it is. */
-  private static final class Turn implements Feed.Reader {
+  private static final class StreamTurn implements Turn, Feed.Reader {
     private final Transport transport;
     private final Calls calls;
     private final Request request;
@@ -107,7 +141,7 @@ public final class Journals {
     private volatile String ready;
     private volatile boolean down;
 
-    Turn(Client client, Request request) {
+    StreamTurn(Client client, Request request) {
       this.request = request;
       transport = client.transport();
       calls = client.calls();
@@ -116,7 +150,8 @@ public final class Journals {
       last = transport.loop().promise();
     }
 
-    Json take(Duration wait) {
+    @Override
+    public Json take(int limit, Duration wait) {
       calls.await(feed.start());
       transport.loop().post(() -> {
         var timer = transport.loop().timer(() -> first.complete(null));
@@ -124,19 +159,27 @@ public final class Journals {
         first.then((line, error) -> timer.cancel());
       });
       var line = calls.await(first);
-      // Else the node would begin another batch, and might tell its gap to nobody.
+      // Otherwise, the node would begin another batch after the result.
       if (line == null || line.has("ticket")) {
         tell(Result.done(), ready);
       }
       return line == null ? Calls.join(last) : line;
     }
 
-    void tell(Result result, String ticket) {
+    @Override
+    public void finish(Json line, Result result) {
+      if (line.has("ticket")) {
+        tell(result, line.text("ticket"));
+      }
+    }
+
+    private void tell(Result result, String ticket) {
       var node = transport.nodes().get(0);
       Calls.join(calls.send(result.request(ticket).at(node).repeatedWhile(() -> !down)));
     }
 
-    void close() {
+    @Override
+    public void close() {
       transport.loop().post(() -> {
         feed.close();
         first.complete(null);

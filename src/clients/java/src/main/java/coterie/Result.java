@@ -150,6 +150,11 @@ public final class Result {
     return new Result("lost", Map.of());
   }
 
+  /** Acknowledges the ids of a journal's gap up to this one. */
+  static Result doneUpTo(long last) {
+    return new Result("done", Map.of("upto", last));
+  }
+
   static Result answer(byte[] body) {
     return new Result("done", Map.of("message_hex", HexFormat.of().formatHex(body)));
   }

@@ -42,7 +42,8 @@ final class StreamSupply implements Worker.Supply, Feed.Reader {
         closeIfOver();
         then.run();
       };
-      if (down || item.isGap()) {
+      // A node of the previous release sends a gap without a ticket.
+      if (down || key.isEmpty()) {
         transport.loop().post(forget);
       } else {
         tell(this, key, result, forget);

@@ -67,7 +67,7 @@ final class SessionCall {
       // The cluster refuses the write if it may have forgotten the key. That proves nothing about a
       // delayed copy of an earlier attempt, which only closing its session rules out.
       unsure = failure.error();
-      request.automaticKey(false).divisible(false).resentAfter(sentAfter);
+      request.divisible(false).resentAfter(sentAfter);
       sessions.awaitClosed(session, deadline, isClosed -> {
         if (isClosed) {
           start();

@@ -180,7 +180,7 @@ public final class Request {
     return exactlyOnce();
   }
 
-  /** Sets whether the cluster may forget the idempotency key once the write is acknowledged. */
+  /** Sets whether the library generated the idempotency key, which the cluster forgets sooner. */
   public Request automaticKey(boolean isAutomatic) {
     automaticKey = isAutomatic;
     return this;
@@ -200,6 +200,8 @@ public final class Request {
     if (resentAfter == null) {
       resentAfter = index;
     }
+    // A journal keeps automatic keys apart, so it finds this one only if it is still marked.
+    automaticKey &= route.startsWith("journal");
     return option("resent_after", resentAfter);
   }
 
