@@ -22,7 +22,7 @@ struct lag_world : active_nodes {
     const std::vector<machine::journal_item> items(count, {"t", "m"});
     return expect<wire::appended>(ask(0, wire::append_journal{journal, "", items})).ids.back();
   }
-  void retain(milliseconds keep) { expect<wire::done>(ask(0, wire::keep_journal{"orders", keep})); }
+  void retain(std::chrono::milliseconds keep) { expect<wire::done>(ask(0, wire::keep_journal{"orders", keep})); }
   void expire_all() {
     retain(1s);
     REQUIRE(run_until([&] { return journals_in(*(*this)[0].look().machine).find("orders")->count == 0; }));
@@ -32,8 +32,8 @@ struct lag_world : active_nodes {
     return ask(0, wire::begin_process{"orders", 100, "mail", rule, handled});
   }
   /// Creates a node's cursor at the journal's end.
-  void reset(std::size_t node, const std::string& consumer, const std::string& journal = "orders") {
-    expect<wire::done>(ask(node, wire::reset_journal{journal, consumer}));
+  void reset(std::size_t i, const std::string& consumer, const std::string& journal = "orders") {
+    expect<wire::done>(ask(i, wire::reset_journal{journal, consumer}));
   }
 
   machine::client_header connect(const std::string& name) {
