@@ -80,7 +80,7 @@ function consumers(d) {
     first(cut(c.journal)),
     h('td', null, cut(c.consumer ?? '–')),
     h('td', null, c.instance ? link('instance', c.instance) : cut(c.node)),
-    h('td.number.main', {'data-unit': 'unprocessed'}, lag(c)),
+    h('td.number.main', {'data-unit': 'behind'}, lag(c)),
     h('td.number', {'data-lead': 'for'}, c.behind && !c.gap ? lasts(c.oldest_ms) : null));
   return all.length > 0 && [table('rows.fixed.consumers', ['Journal', 'Consumer', 'Node or instance', '#Lag', '#Oldest'], visible('consumers', all).map(row)),
     more('consumers', all.length)];
