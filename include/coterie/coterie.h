@@ -371,11 +371,11 @@ int coterie_queue_work(coterie_node*, const char* queue, uint32_t concurrency,
 /* Appends an entry to a journal. The idempotency key `key` may be NULL. The result number is the entry's id. */
 coterie_call* coterie_journal_append(coterie_node*, const char* journal, const char* type, const char* message,
                                      size_t size, const char* key);
-/* Calls the listener for each existing and future entry after the id `after`; 0 starts at the oldest entry. The item's
- * `more` is 1 if entries before it were missed because they are no longer retained. A gap is thus reported only with
- * the next entry, so use an index feed to maintain data that must be complete. */
-int coterie_journal_follow(coterie_node*, const char* journal, uint64_t after, coterie_listener, void* user,
-                           coterie_subscription**);
+/* Calls the listener for each existing and future entry after the id `after`; 0 starts at the oldest entry. If entries
+ * have expired or were lost in a restore, it calls `on_gap`, which must not be NULL, at once and in order with the
+ * entries. It then continues after `position`, which you can store and pass as `after` like the id of an entry. */
+int coterie_journal_follow(coterie_node*, const char* journal, uint64_t after, coterie_listener,
+                           void (*on_gap)(void* user, uint64_t position), void* user, coterie_subscription**);
 /* Sets how long all nodes retain the journal's entries, from 1 s to 10 years. The default is 48 hours. */
 coterie_call* coterie_journal_set_retention(coterie_node*, const char* journal, int64_t retention);
 
@@ -412,7 +412,8 @@ coterie_call* coterie_journal_wait_visible(coterie_node*, const char* journal, i
  *
  * The callbacks run one at a time on the feed's own thread, and may block. Each returns 0 on success. Otherwise, it may
  * write an error message to `why`, which holds 1,000 bytes including the terminating NUL. The feed then logs the
- * message, backs off, and resumes at what `position` reports. */
+ * message, backs off, and resumes at what `position` reports. After three consecutive failures, or if `position` or
+ * `add` has not returned for 2 minutes, the node reports the health condition `index_failing`. */
 typedef struct coterie_index {
   /* Stores the position that was saved with the index in `*position`, or 0 if there is no index. */
   int (*position)(void* user, uint64_t* position, char* why);
@@ -444,7 +445,7 @@ int coterie_index_feed_wait_current(coterie_index_feed*, int64_t timeout);
 enum coterie_index_state {
   COTERIE_INDEX_REBUILDING = 0,
   COTERIE_INDEX_CATCHING_UP = 1,
-  COTERIE_INDEX_CURRENT = 2,  /* The index contains every entry that this node has received. */
+  COTERIE_INDEX_CURRENT = 2,  /* No entry that this node has received has waited for 5 s. */
   COTERIE_INDEX_RETRYING = 3, /* The feed is backing off after an error. */
   COTERIE_INDEX_STOPPED = 4   /* The node has ended. */
 };
@@ -452,7 +453,7 @@ enum coterie_index_state {
 typedef struct coterie_index_progress {
   int state;         /* A coterie_index_state. */
   uint64_t position; /* The position of the index. */
-  uint64_t behind;   /* The number of entries on this node that are not indexed yet. */
+  uint64_t behind;   /* The number of entries on this node that are not indexed yet, counted each second. */
   uint64_t failures; /* The number of consecutive failures. */
   char error[1000];  /* The latest error message, or an empty string once the feed has recovered. */
 } coterie_index_progress;
@@ -554,9 +555,9 @@ enum coterie_cache_scope { COTERIE_CACHE_ALL = 0, COTERIE_CACHE_KEY = 1, COTERIE
  * committed the change to your database. This node's watches also receive it asynchronously. After COTERIE_OK, it takes
  * effect even if the node is stopping or leaving. From the last step of that on, it returns COTERIE_CLOSED. */
 int coterie_cache_invalidate(coterie_node*, const char* cache, int scope, const void* name, size_t size);
-/* Invalidates entries, and completes when every live node has applied the invalidation. It does not wait for the
- * listeners of coterie_cache_watch(). After `timeout`, it fails with COTERIE_INDETERMINATE, and the invalidation
- * continues in the background. */
+/* Invalidates entries, and completes when every working member has applied the invalidation, which needs a quorum. It
+ * does not wait for the listeners of coterie_cache_watch(). After `timeout`, it fails with COTERIE_INDETERMINATE; the
+ * invalidation still takes effect on this node, and reaches the others later. */
 coterie_call* coterie_cache_invalidate_and_wait(coterie_node*, const char* cache, int scope, const void* name,
                                                 size_t size, int64_t timeout);
 

@@ -28,8 +28,9 @@ struct index_rebuild {
 
 /// The callbacks through which an index_feed applies journal entries to the application's index, such as a search
 /// index. They run one at a time on the feed's thread and may make blocking calls. If a callback throws, the feed
-/// logs the exception and backs off. It then calls `position` to find out where to resume. After three
-/// consecutive failures, the node reports the health condition `index_failing`.
+/// logs the exception and backs off, at most until its node regains a lost quorum. It then calls `position` to find out
+/// where to resume. After three consecutive failures, or if `position` or `add` has not returned for 2 minutes, the
+/// node reports the health condition `index_failing`.
 struct index_functions {
   /// A callback that must return the id of the last journal entry that was indexed, or 0 if there is no index yet.
   /// Store this id atomically with the index so that the two cannot diverge.
@@ -59,8 +60,8 @@ struct index_feed_options {
 /// The current activity of an index_feed.
 enum class index_state {
   rebuilding,   ///< The index is being rebuilt.
-  catching_up,  ///< Some journal entries have not been indexed yet.
-  current,      ///< The index contains every entry that this node has received.
+  catching_up,  ///< The index has not caught up since the feed started, rebuilt it, failed or fell behind.
+  current,      ///< No entry that this node has received has waited for 5 s.
   retrying,     ///< The feed is retrying after an error. See index_progress::error.
   stopped,      ///< The feed or its node was stopped.
 };
@@ -72,7 +73,7 @@ enum class index_state {
 struct index_progress {
   index_state state = index_state::catching_up;
   std::uint64_t position = 0;  ///< The id of the last journal entry in the index.
-  std::uint64_t behind = 0;    ///< The number of entries on this node that are not indexed yet.
+  std::uint64_t behind = 0;    ///< The number of entries on this node that are not indexed yet, counted each second.
   /// The progress of the latest index rebuild, as reported by the application: `done` out of `total` units of work.
   std::uint64_t done = 0, total = 0;
   std::uint64_t failures = 0;  ///< The number of consecutive failures.

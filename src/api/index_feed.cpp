@@ -3,6 +3,7 @@
 #include "coterie/index_feed.hpp"
 
 #include <algorithm>
+#include <chrono>
 #include <condition_variable>
 #include <exception>
 #include <mutex>
@@ -12,6 +13,8 @@
 #include <tuple>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "api/core/node_core.hpp"
 #include "services/journals/protocol.hpp"
 #include "threads/threads.hpp"
@@ -20,6 +23,7 @@ namespace coterie {
 
 using runtime::or_code;
 using runtime::or_throw;
+using std::chrono::steady_clock;
 
 const char* to_string(index_state s) noexcept {
   switch (s) {
@@ -63,30 +67,56 @@ struct index_feed::impl : std::enable_shared_from_this<impl> {
   }
   index_progress progress() const {
     const std::scoped_lock lock(mutex);
-    return shown;
+    auto now = shown;
+    if (now.state == index_state::current && steady_clock::now() >= current_until) now.state = index_state::catching_up;
+    return now;
   }
   result<bool> wait_current(ms timeout);
 
  private:
+  struct callback {
+    const char* name;
+    bool may_take_long = false;
+  };
+  /// While it exists, the event loop watches the callback.
+  class watch_scope {
+   public:
+    watch_scope(impl& feed, callback c) : feed_(feed) { feed_.enter(c); }
+    watch_scope(const watch_scope&) = delete;
+    watch_scope& operator=(const watch_scope&) = delete;
+    ~watch_scope() { feed_.leave(); }
+
+   private:
+    impl& feed_;
+  };
+
   std::string subject() const { return "index feed of journal '" + name + "'"; }
   /// Calls one of the application's callbacks, and reports its exception, unless a stop can have caused it.
   template <class F>
-  auto logged(const char* callback, const F& f) {
+  auto logged(callback c, const F& f) {
     try {
+      const watch_scope watched(*this, c);
       const runtime::signal_mask_scope mask(node->host->signals);
       return f();
     } catch (...) {
       runtime::rethrow_thread_exit();
       if (ending.stop_requested() || is_node_stopping()) throw;
-      node->host->log_exception(subject(), callback);
+      node->host->log_exception(subject(), c.name);
       count_index_failure();
       throw;
     }
   }
+  void enter(callback);
+  void leave();
+  void watch_later();
+  void watch();
+  /// The caller holds the mutex, which keeps the reports of two threads in order.
+  void publish_condition();
   bool is_node_stopping();
+  bool has_node_recovered();
   void count_index_failure();
   void clear_index_failures();
-  std::uint64_t stored_position() { return logged("the callback 'position'", index.position); }
+  std::uint64_t stored_position() { return logged({"the callback 'position'"}, index.position); }
   void run();
   void go_on();
   void rebuild();
@@ -104,8 +134,7 @@ struct index_feed::impl : std::enable_shared_from_this<impl> {
   void pause_after(const std::string& why);
   void count_missing(std::uint64_t after);
   bool has_all(std::uint64_t upto) const {
-    return !anew && (shown.state == index_state::current || shown.state == index_state::catching_up) &&
-           shown.position >= upto;
+    return !anew && shown.state == index_state::current && shown.position >= upto;
   }
   void end(const std::string& why) {
     clear_index_failures();
@@ -127,19 +156,26 @@ struct index_feed::impl : std::enable_shared_from_this<impl> {
   std::condition_variable_any changed;
   std::stop_source ending;
   index_progress shown{.state = index_state::rebuilding};
+  // From this time on, progress() reports `current` as `catching_up`. No thread has to act for that.
+  steady_clock::time_point current_until = steady_clock::time_point::min();
+  std::optional<callback> running;
+  steady_clock::time_point running_since;
+  bool is_watched = false;           // A call of watch() is scheduled.
+  bool is_hung = false;              // The running callback has been reported.
+  std::uint64_t index_failures = 0;  // Unlike shown.failures, it omits the reads that the node refused.
   std::thread::id runs_on;
   bool anew = false;    // a rebuild is wanted
   bool better = false;  // a pause is over: the node's state has changed since it refused a read, or the host wants more
   std::unique_ptr<std::thread> thread;
 
   // Only the feed's thread touches these.
-  std::optional<std::uint64_t> position;  // none = to be asked for
-  bool emptied = false;                   // by a rebuild: 0 is where to begin, not the lack of an index
-  std::uint64_t expired_at_rebuild = 0;   // The journal reports no gap after 0, so later expiries show in this.
-  bool replaying = false;                 // See wire::read_journal::replaying.
-  bool idle = false;                      // nothing is behind
-  bool just_rebuilt = false;              // The journal has not yet judged the position that a rebuild stored.
-  std::uint64_t index_failures = 0;       // Unlike shown.failures, it omits the reads that the node refused.
+  std::optional<std::uint64_t> position;     // none = to be asked for
+  bool emptied = false;                      // by a rebuild: 0 is where to begin, not the lack of an index
+  std::uint64_t expired_at_rebuild = 0;      // The journal reports no gap after 0, so later expiries show in this.
+  bool replaying = false;                    // See wire::read_journal::replaying.
+  bool idle = false;                         // The index had all entries a moment ago.
+  bool just_rebuilt = false;                 // The journal has not yet judged the position that a rebuild stored.
+  bool had_quorum = true, was_ready = true;  // as of the latest look during the current series of failures
 };
 
 namespace {
@@ -150,6 +186,9 @@ struct node_has_ended {
 };
 
 constexpr ms count_period{1'000};
+constexpr ms max_wait{5'000};   // An index is not current if an entry has waited for this long.
+constexpr ms short_batch{100};  // Entries that arrive during a longer batch are not regarded as new afterwards.
+constexpr std::chrono::minutes hung_after{2};
 constexpr std::uint64_t failures_for_warning = 3;
 
 result<void> check_feed(const index_functions& f, const index_feed_options& o) {
@@ -227,50 +266,118 @@ bool index_feed::impl::is_node_stopping() {
   return node->life.over() || state == node_state::stopping || state == node_state::leaving;
 }
 
+/// Returns true if the node has regained a quorum or become ready since the previous call.
+bool index_feed::impl::has_node_recovered() {
+  const auto status = node->calls.ask(wire::get_brief_status{});
+  if (!status) return false;
+  const bool has_recovered = (status->quorum && !had_quorum) || (status->ready && !was_ready);
+  had_quorum = status->quorum;
+  was_ready = status->ready;
+  return has_recovered;
+}
+
+void index_feed::impl::enter(callback c) {
+  const std::scoped_lock lock(mutex);
+  if (!is_watched) watch_later();
+  running = c;
+  running_since = steady_clock::now();
+}
+
+void index_feed::impl::leave() {
+  const std::scoped_lock lock(mutex);
+  running.reset();
+  if (std::exchange(is_hung, false)) publish_condition();
+}
+
+void index_feed::impl::watch_later() {
+  node->calls.post_after(count_period, [weak = weak_from_this()] {
+    if (const auto self = weak.lock()) self->watch();
+  });
+  is_watched = true;
+}
+
+/// Runs on the event loop, once a second for as long as it finds a callback running.
+void index_feed::impl::watch() {
+  std::unique_lock lock(mutex);
+  is_watched = false;
+  if (!running) return;
+  watch_later();
+  const auto elapsed = steady_clock::now() - running_since;
+  if (elapsed >= hung_after && !running->may_take_long && !std::exchange(is_hung, true)) publish_condition();
+  const auto after = shown.position;
+  lock.unlock();
+  if (elapsed >= short_batch) count_missing(after);
+}
+
+void index_feed::impl::publish_condition() {
+  wire::conditions all;
+  if (is_hung)
+    all.push_back(
+        wire::make_condition("index_failing",
+                             fmt::format("the {} has waited more than {} minutes for {}, so its index is out of date",
+                                         subject(), hung_after.count(), running->name),
+                             "find out what blocks the callback, or restart the application"));
+  else if (index_failures >= failures_for_warning)
+    all.push_back(wire::make_condition("index_failing",
+                                       "the " + subject() + " keeps failing, so its index is out of date",
+                                       "see the error in the application's log"));
+  node->calls.set_conditions(this, std::move(all));
+}
+
 void index_feed::impl::count_index_failure() {
-  if (++index_failures != failures_for_warning) return;
-  node->calls.set_conditions(
-      this, {wire::make_condition("index_failing", "the " + subject() + " keeps failing, so its index is out of date",
-                                  "see the error in the application's log")});
+  const std::scoped_lock lock(mutex);
+  if (++index_failures == failures_for_warning) publish_condition();
 }
 
 void index_feed::impl::clear_index_failures() {
-  if (std::exchange(index_failures, 0) >= failures_for_warning) node->calls.set_conditions(this, {});
+  const std::scoped_lock lock(mutex);
+  if (std::exchange(index_failures, 0) >= failures_for_warning) publish_condition();
 }
 
+// A read without a backlog proves that all later entries arrived after it, which bounds the time that they have waited.
 void index_feed::impl::take(wire::entries found) {
-  const auto next = found.next, behind = found.behind;
+  const auto read_at = steady_clock::now();
   if (!found.list.empty()) {
     std::vector<journal_entry> batch;
     batch.reserve(found.list.size());
     for (auto& e : found.list) batch.push_back({e.id, name, e.created, std::move(e.type), std::move(e.message)});
-    logged("the callback 'add'", [&] { index.add(batch); });
+    {
+      const std::scoped_lock lock(mutex);
+      if (idle) current_until = read_at - short_batch + max_wait;
+      if (shown.state != index_state::retrying) shown.state = index_state::current;
+      shown.position = *position;
+      shown.behind = batch.size() + found.behind;
+    }
+    logged({"the callback 'add'"}, [&] { index.add(batch); });
     emptied = false;
   }
-  position = next;
+  position = found.next;
   replaying = found.replaying;
-  idle = behind == 0;
+  idle = found.behind == 0 && steady_clock::now() - read_at < short_batch;
+  had_quorum = was_ready = true;
   clear_index_failures();
   {
     const std::scoped_lock lock(mutex);
+    if (found.behind == 0) current_until = idle ? steady_clock::time_point::max() : read_at + max_wait;
     shown.failures = 0;
     shown.error.clear();
   }
-  show(idle ? index_state::current : index_state::catching_up, behind);
+  show(index_state::current, found.behind);
 }
 
 void index_feed::impl::rebuild() {
   // What this node knows of the journal now was in the host's own data before; what comes later is added.
   const auto now = read(wire::from_now, false);
   if (!now) return;
-  {
-    const std::scoped_lock lock(mutex);
-    anew = false;
-    shown.done = shown.total = 0;
-  }
   position = 0;
   replaying = false;
   show(index_state::rebuilding, 0);
+  {
+    const std::scoped_lock lock(mutex);
+    anew = false;
+    current_until = steady_clock::time_point::min();
+    shown.done = shown.total = 0;
+  }
   count_missing(0);
   const auto told = [this](std::uint64_t done, std::uint64_t total) {
     const std::scoped_lock lock(mutex);
@@ -278,7 +385,9 @@ void index_feed::impl::rebuild() {
     shown.total = total;
   };
   try {
-    logged("the callback 'rebuild'", [&] { index.rebuild({now->next, ending.get_token(), told}); });
+    logged({.name = "the callback 'rebuild'", .may_take_long = true}, [&] {
+      index.rebuild({now->next, ending.get_token(), told});
+    });
     if (ending.stop_requested()) return;
   } catch (...) {
     const std::scoped_lock lock(mutex);
@@ -346,17 +455,19 @@ void index_feed::impl::pause_after(const std::string& why) {
   const auto doublings = std::min<std::uint64_t>(shown.failures++, 30);
   shown.state = index_state::retrying;
   shown.error = why;
+  current_until = steady_clock::time_point::min();
   const auto factor = std::int64_t{1} << doublings;
   const auto pause =
       saturated(opt.first_pause > opt.longest_pause / factor ? opt.longest_pause : opt.first_pause * factor);
-  const auto until = std::chrono::steady_clock::now() + pause;
+  const auto until = steady_clock::now() + pause;
   changed.notify_all();
-  for (auto now = until - pause; now < until && !better && !ending.stop_requested();
-       now = std::chrono::steady_clock::now()) {
+  for (auto now = until - pause; now < until && !better && !ending.stop_requested(); now = steady_clock::now()) {
     const auto after = shown.position;
     lock.unlock();
     count_missing(after);
+    const bool has_recovered = has_node_recovered();
     lock.lock();
+    if (has_recovered) break;
     changed.wait_until(lock, ending.get_token(), std::min(until, now + count_period), [&] { return better; });
   }
   better = false;
@@ -364,21 +475,20 @@ void index_feed::impl::pause_after(const std::string& why) {
 
 /// While nothing gets into the index. Does not wait for the answer.
 void index_feed::impl::count_missing(std::uint64_t after) {
-  node->calls.submit(
-      wire::read_journal{name, after, 1}, [self = shared_from_this(), after](const wire::response& r, bool) {
-        const auto* found = get_if<wire::entries>(&r);
-        if (found == nullptr) return;
-        const std::scoped_lock lock(self->mutex);
-        const bool stands = self->shown.state == index_state::retrying || self->shown.state == index_state::rebuilding;
-        if (stands && self->shown.position == after) self->shown.behind = found->list.size() + found->behind;
-      });
+  node->calls.submit(wire::read_journal{name, after, 1},
+                     [self = shared_from_this(), after](const wire::response& r, bool) {
+                       const auto* found = get_if<wire::entries>(&r);
+                       if (found == nullptr) return;
+                       const std::scoped_lock lock(self->mutex);
+                       if (self->shown.position == after) self->shown.behind = found->list.size() + found->behind;
+                     });
 }
 
 result<bool> index_feed::impl::wait_current(ms timeout) {
   if (is_here())
     return fail(errc::in_callback,
                 "waiting for an index feed in one of its own callbacks would deadlock: wait on another thread");
-  const auto until = std::chrono::steady_clock::now() + detail::bounded(timeout);
+  const auto until = steady_clock::now() + detail::bounded(timeout);
   if (const auto seen = node->calls.ask(wire::wait_visible{}, timeout); !seen) {
     if (seen.error().code == errc::timeout || seen.error().code == errc::indeterminate) return false;
     return tl::unexpected(seen.error());

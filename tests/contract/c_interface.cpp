@@ -58,7 +58,8 @@ TEST_CASE("values, journals and messages from C") {
   CHECK(coterie_call_count(succeeds(coterie_kv_get(w.n, "sum")).get()) == 0);
 
   CHECK(number_of(coterie_journal_append(w.n, "j", "made", "17", 2, nullptr)) > 0);
-  REQUIRE(coterie_journal_follow(w.n, "j", 0, two_languages::hear, &w, w.place()) == COTERIE_OK);
+  REQUIRE(coterie_journal_follow(w.n, "j", 0, two_languages::hear, two_languages::hear_gap, &w, w.place()) ==
+          COTERIE_OK);
   CHECK(w.heard.take() == "made=17");
 
   REQUIRE(coterie_listen(w.n, "news", two_languages::hear, &w, w.place()) == COTERIE_OK);
@@ -205,7 +206,8 @@ TEST_CASE("a follower that frees its subscription gets nothing more of its page"
     if (entry->value[0] == '1') coterie_subscription_free(x.own.take());
   };
   coterie_subscription* s = nullptr;
-  REQUIRE(coterie_journal_follow(w.n, "j", 0, once, &f, &s) == COTERIE_OK);
+  REQUIRE(coterie_journal_follow(
+              w.n, "j", 0, once, [](void*, std::uint64_t) {}, &f, &s) == COTERIE_OK);
   f.own.put(s);
   CHECK(w.heard.take() == "t=1");
   REQUIRE(coterie_node_close(std::exchange(w.n, nullptr)) == COTERIE_OK);

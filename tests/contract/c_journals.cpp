@@ -86,6 +86,31 @@ TEST_CASE("C reads a journal in pages, and learns of a gap that no entry follows
   CHECK(coterie_call_page(refused.get()) == nullptr);
 }
 
+TEST_CASE("a C follower learns of a gap at once, and before the entries that follow it") {
+  two_languages w;
+  auto journal = w.other.n.open_journal("j");
+  const auto seen = journal.append({.type = "t", .message = "seen"});
+  const auto missed = journal.append({.type = "t", .message = "missed"});
+  journal.set_retention(1s);
+  REQUIRE(eventually([&] { return journal.size(); }, 0));
+  journal.set_retention(1h);
+  REQUIRE(number_of(coterie_journal_wait_visible(w.n, "j", 60'000)) == 1);
+  const auto follow = [&](std::uint64_t after) {
+    REQUIRE(coterie_journal_follow(w.n, "j", after, two_languages::hear, two_languages::hear_gap, &w, w.place()) ==
+            COTERIE_OK);
+  };
+  follow(seen);
+  CHECK(w.heard.take() == "gap until " + std::to_string(missed));
+  const auto later = journal.append({.type = "t", .message = "later"});
+  CHECK(w.heard.take() == "t=later");
+  follow(seen);
+  CHECK(w.heard.take() == "gap until " + std::to_string(later - 1));
+  CHECK(w.heard.take() == "t=later");
+  follow(later - 1);
+  CHECK(w.heard.take() == "t=later");
+  CHECK(coterie_journal_follow(w.n, "j", 0, two_languages::hear, nullptr, &w, w.place()) == COTERIE_BAD_ARGUMENT);
+}
+
 TEST_CASE("a C index receives batches, is retried after an error, and is rebuilt without waiting for an entry") {
   two_languages w;
   auto journal = w.other.n.open_journal("j");

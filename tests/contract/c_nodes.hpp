@@ -68,6 +68,9 @@ struct two_languages {
   }
   coterie_subscription** place() { return &subscriptions.emplace_back(); }
   static void hear(void* self, const coterie_item* i) { static_cast<two_languages*>(self)->heard.put(shown(i)); }
+  static void hear_gap(void* self, std::uint64_t position) {
+    static_cast<two_languages*>(self)->heard.put("gap until " + std::to_string(position));
+  }
 };
 
 }  // namespace coterie::test

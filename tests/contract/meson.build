@@ -16,7 +16,8 @@ contracts = {
     'tag': 'timing',
     'cases': ['async', 'c_interface', 'c_journals', 'c_life_cycle',
       'cache_departures', 'cache_removal', 'cache_watch', 'caches', 'call_limits', 'callbacks', 'config', 'elections', 'health',
-      'index_feed', 'journal_gaps', 'logged_exceptions', 'membership', 'messages', 'node_settings', 'outcomes', 'signal_masks'],
+      'index_faults', 'index_feed', 'journal_gaps', 'logged_exceptions', 'membership', 'messages', 'node_settings',
+      'outcomes', 'signal_masks'],
     'apart': ['cache_options', 'instances', 'standard_names'], # One specializes a template; the others include Asio.
   },
   'queues': {'uses': api_dep, 'tag': 'timing', 'cases': ['queue_control', 'queue_history', 'queues']},
@@ -48,6 +49,9 @@ foreach group, contract : contracts
       env: name == 'store_bytes' ? {'COTERIE_BYTES': '80'} : {},
       suite: ['contract'] + (group == 'engines' ? ['single_threaded'] : []) + (name == 'store_bytes' ? [] : ['quick']), timeout: 600)
   endforeach
+  if group == 'hosts'
+    test('long_hung_index', program, args: '[hung_index]', suite: 'long', timeout: 600)
+  endif
   if group == 'disks'
     test('long_store_bytes', program, args: ['--filenames-as-tags', '[#store_bytes]'], suite: 'long', timeout: 1200)
   endif

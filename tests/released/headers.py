@@ -201,6 +201,7 @@ n.messages().async_ask("", "c", "", {});
 entry_terms();
 c.remove_marked("x");
 coterie_stand(nullptr, nullptr, nullptr, nullptr, nullptr);
+coterie_journal_follow(nullptr, nullptr, 0, nullptr, nullptr, nullptr);
 COTERIE_TRY_AGAIN;
 COTERIE_REFUSED;
 """.strip().splitlines()

@@ -185,19 +185,19 @@ coterie_call* coterie_journal_append(coterie_node* n, const char* journal, const
   });
 }
 
-int coterie_journal_follow(coterie_node* n, const char* journal, std::uint64_t after, coterie_listener f, void* user,
-                           coterie_subscription** to) {
+int coterie_journal_follow(coterie_node* n, const char* journal, std::uint64_t after, coterie_listener f,
+                           void (*on_gap)(void*, std::uint64_t), void* user, coterie_subscription** to) {
   using namespace coterie;
   return c::subscribe(n, f != nullptr, to, [&](node& x, const auto& is_freed) {
-    return x.open_journal(c::text_of(journal))
-        .follow(after, [f, user, is_freed, gap = false](const journal_page& page) mutable {
-          gap = gap || page.gap;
-          for (const auto& e : page.entries) {
-            if (*is_freed) return;
-            const auto item = c::item_of(e.type, e.message, e.id, std::exchange(gap, false) ? 1 : 0);
-            f(user, &item);
-          }
-        });
+    c::need(on_gap != nullptr, "the callback for gaps");
+    return x.open_journal(c::text_of(journal)).follow(after, [f, on_gap, user, is_freed](const journal_page& page) {
+      if (page.gap) on_gap(user, page.entries.empty() ? page.next : page.entries.front().id - 1);
+      for (const auto& e : page.entries) {
+        if (*is_freed) return;
+        const auto item = c::item_of(e.type, e.message, e.id);
+        f(user, &item);
+      }
+    });
   });
 }
 
