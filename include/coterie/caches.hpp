@@ -24,15 +24,19 @@
 
 namespace coterie {
 
-/// The expiry, eviction and consistency settings of a cache. Set an expiry or a size limit: a cache with neither grows
-/// without bound, and the node warns about it in its log and metrics. Use the same settings on all nodes; a mismatch
-/// raises the event `cache.settings_differ`.
+/// The expiry, eviction and consistency settings of a cache. A cache without a capacity keeps at most 10,000 entries
+/// that have no expiry, and logs its first eviction. Use the same settings on all nodes; a mismatch raises the event
+/// `cache.settings_differ`.
 struct cache_settings {
+  /// Set max_entries to this value for a cache that never evicts.
+  static constexpr std::size_t unbounded = static_cast<std::size_t>(-1);
+
   std::optional<std::size_t> max_entries{};  ///< Above this many entries, rarely used ones are evicted.
   std::optional<ms> expire_after_access{};   ///< An entry expires this long after its last get or put.
   std::optional<ms> expire_after_write{};    ///< An entry expires this long after it was loaded or put.
   bool local = false;                        ///< If true, the cache neither sends nor receives invalidations.
-  /// If true, writes and removals block until every live node has applied them, like cache::invalidate_and_wait().
+  /// If true, writes and removals wait like cache::invalidate_and_wait(), for up to the node's call timeout. Without a
+  /// quorum, they therefore throw errc::indeterminate, although they take effect.
   bool synchronous = false;
   /// How long this node keeps serving cached values after it loses contact with a quorum or detects a missed
   /// invalidation. After this time, every get() bypasses the cache and calls the loader until the node recovers. The
@@ -371,26 +375,27 @@ class cache {
   /// no `per_entry` callback was passed to cache_manager::get(), the cache does not track tags and this call clears all
   /// of its entries. Fails with errc::bad_name unless the tag is 1 to 255 bytes of printable UTF-8.
   void remove_tagged(std::string_view tag) { core_.remove_tagged(tag); }
-  /// Invalidates the key and blocks until every live node has applied the invalidation. Fails with errc::indeterminate
-  /// after `timeout`, and with errc::limit if 65,536 calls are already pending on this node; in both cases the
-  /// invalidation continues in the background. Fails with errc::closed if the node ends before all have confirmed it,
-  /// and with errc::in_callback on the node's callback thread.
+  /// Invalidates the key and blocks until every working member has applied the invalidation, which needs a quorum (see
+  /// docs/services/caches.md). Fails with errc::indeterminate after `timeout`, and with errc::limit if 65,536 calls are
+  /// already pending on this node; in both cases the invalidation takes effect on this node, and reaches the others
+  /// later. Fails with errc::closed if the node ends before all have confirmed it, and with errc::in_callback on the
+  /// node's callback thread.
   void invalidate_and_wait(const K& key, ms timeout = ms(5'000)) {
     core_.invalidate_and_wait(detail::encode_key(key), timeout);
   }
   void invalidate_and_wait(const K& key, ms timeout, std::error_code& ec) {
     core_.invalidate_and_wait(detail::encode_key(key), timeout, ec);
   }
-  /// Invalidates the key and waits up to `timeout` for every live node to apply the invalidation. `by` is a lock that
-  /// the caller must still hold. If that lock has been released or lost, the call fails with errc::lock_lost and
-  /// invalidates nothing. The call needs a quorum.
+  /// Invalidates the key and waits like the overloads above. `by` is a lock that the caller must still hold. If that
+  /// lock has been released or lost, the call fails with errc::lock_lost and invalidates nothing. Without a quorum, it
+  /// cannot check the lock, and invalidates nothing either.
   void invalidate_and_wait(const held_lock& by, const K& key, ms timeout = ms(5'000)) {
     core_.invalidate_and_wait(by, detail::encode_key(key), timeout);
   }
   void invalidate_and_wait(const held_lock& by, const K& key, ms timeout, std::error_code& ec) {
     core_.invalidate_and_wait(by, detail::encode_key(key), timeout, ec);
   }
-  /// Invalidates the key asynchronously, and completes when every live node has applied the invalidation. Fails with
+  /// Invalidates the key asynchronously, and completes when every working member has applied it. Fails with
   /// errc::indeterminate if `timeout` elapses first. See invalidate_and_wait() for other errors. The overloads that
   /// take a completion token require coterie/asio.hpp.
   async_call<void> async_invalidate(const K& key, ms timeout) {
@@ -718,7 +723,7 @@ class [[gnu::visibility("default")]] cache_manager {
   /// invalidation takes effect.
   void invalidate(std::string_view name, const cache_selection&);
   void invalidate(std::string_view name, const cache_selection&, std::error_code&);
-  /// Invalidates entries as invalidate() does, and blocks until every live node has applied the invalidation. See
+  /// Invalidates entries as invalidate() does, and blocks until every working member has applied it. See
   /// cache::invalidate_and_wait() for further errors.
   void invalidate_and_wait(std::string_view name, const cache_selection&, any_duration timeout = ms(5'000));
   void invalidate_and_wait(std::string_view name, const cache_selection&, any_duration timeout, std::error_code&);

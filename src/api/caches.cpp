@@ -31,6 +31,8 @@ using local::cache_contents;
 using cache_use = runtime::callback_gate::pass;
 using clock_reading = cache_contents::time (*)();
 
+constexpr std::size_t default_capacity = 10'000;
+
 /// A cache whose entries do not expire, and that goes by nobody's word, needs no clock. One whose entries live for a
 /// second or longer has the kernel's of a few milliseconds' steps: reading it takes a sixth of the time.
 clock_reading clock_for(const cache_settings& s, bool has_terms) {
@@ -58,15 +60,23 @@ result<void> check(std::string_view name, const cache_types& t, const cache_sett
   return {};
 }
 
-bool is_unbounded(const cache_types& t, const cache_settings& s) {
-  return !t.one_key && !s.max_entries && !s.max_weight && !s.expire_after_access && !s.expire_after_write;
+bool lacks_expiry(const cache_types& t, const cache_settings& s) {
+  return !t.one_key && !s.expire_after_access && !s.expire_after_write;
+}
+
+bool has_default_capacity(const cache_types& t, const cache_settings& s) {
+  return lacks_expiry(t, s) && !s.max_entries && !s.max_weight;
+}
+
+std::optional<std::size_t> entry_limit(const cache_settings& s) {
+  return s.max_entries == cache_settings::unbounded ? std::nullopt : s.max_entries;
 }
 
 /// Compared between nodes: only what differs from the default counts, so that later versions can have more settings.
 std::uint64_t digest_of(const cache_settings& s) {
   std::string text = "settings";
   const auto add = [&](const char* what, auto n) { text += fmt::format(" {}={}", what, n); };
-  if (s.max_entries) add("max_entries", *s.max_entries);
+  if (const auto limit = entry_limit(s)) add("max_entries", *limit);
   if (s.max_weight) add("max_weight", *s.max_weight);
   if (s.expire_after_access) add("expire_after_access", s.expire_after_access->count());
   if (s.expire_after_write) add("expire_after_write", s.expire_after_write->count());
@@ -83,7 +93,7 @@ cache_contents::options contents_options(const cache_settings& s) {
     return t ? std::optional<cache_contents::span>(saturated(*t)) : std::nullopt;
   };
   auto o = platform_cache_options();
-  o.max_entries = s.max_entries;
+  o.max_entries = entry_limit(s);
   o.max_weight = s.max_weight;
   o.expire_after_access = lifetime(s.expire_after_access);
   o.expire_after_write = lifetime(s.expire_after_write);
@@ -112,6 +122,7 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
         now(clock_for(s, terms_of != nullptr)),
         activation(node->life.activations()),
         contents(options(), [this](local::cache_contents::happening h) {
+          if (h.what == cache_contents::change::evicted && std::exchange(reports_eviction, false)) report_eviction();
           if (!events.empty()) events.emit({static_cast<int>(h.what), std::move(h.key), h.remote});
         }) {
     if (copies_as) copies.emplace(*copies_as, types, node->max_cached);
@@ -119,12 +130,22 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
 
   std::string subject() const { return fmt::format("cache '{}'", name); }
   std::function<void(const std::string&)> error_log() const { return node->host->error_log(subject()); }
+  void report_eviction() const {
+    node->host->report(log_level::warn,
+                       fmt::format("{} has reached the default capacity of {} entries, and now evicts some: set "
+                                   "max_entries, which may be cache_settings::unbounded, or an expiry",
+                                   subject(), default_capacity));
+  }
 
   value to_value(value_source s) const { return factory(s.object); }
   static value to_value(value v) { return v; }
 
   cache_contents::options options() {
     auto o = contents_options(settings);
+    if (has_default_capacity(types, settings)) {
+      o.max_entries = default_capacity;
+      o.exempts_expiring = true;
+    }
     o.weigh = [this](const std::string& key, const void* v) { return types.weigh(key, v); };
     if (terms_of)
       o.terms_of = [this](const std::string& key, const void* v) {
@@ -337,6 +358,7 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
   std::vector<std::weak_ptr<owned_callback>> listeners;  // with their executors
   runtime::event_hub<happening> events;
   std::optional<cache_copies> copies;
+  bool reports_eviction = has_default_capacity(types, settings);  // The mutex of `contents` protects it.
   local::cache_contents contents;
   std::atomic<engine::call_id> call{};
   std::atomic<std::uint64_t> invalidations_in = 0, invalidations_out = 0;
@@ -582,7 +604,7 @@ struct cache_manager::impl {
       if (!status) return tl::unexpected(status.error());
       copies_as = status->self;
     }
-    const bool unbounded = !terms && detail::is_unbounded(types, s);
+    const bool unbounded = !terms && detail::lacks_expiry(types, s) && s.max_entries == cache_settings::unbounded;
     const bool expires = terms || s.expire_after_access || s.expire_after_write;
     auto c = std::make_shared<detail::cache_core::impl>(node, threads_for(s, expires), std::string(name),
                                                         std::move(types), s, std::move(terms), factory, copies_as);
@@ -607,7 +629,7 @@ struct cache_manager::impl {
       // A node publishes its contact with a majority only while it has caches, and only at the end of a turn. Another
       // round trip waits for that, so that its first cache does not discard its first value.
       if (runtime::contact_page::now() >= c->trusted_until()) std::ignore = node->calls.ask(wire::get_status{});
-    } else if (unbounded) {  // for the warning
+    } else if (unbounded) {  // for the metric
       node->calls.submit(wire::register_cache{.cache = c->name, .unbounded = true, .local = true});
     }
     caches.emplace(c->name, c);

@@ -18,7 +18,7 @@ enum class planted_bug : std::uint8_t {
   lost_fsync,                 ///< engine: tells the disk that nothing has to be synced
   unordered_apply,            ///< engine: applies what was committed together in another order
   silent_isolation,           ///< engine: a node that has lost its quorum does not tell the callers that require one
-  minority_confirmation,      ///< engine: an invalidation that requires a quorum trusts the node's own gossip
+  minority_confirmation,      ///< engine: a waiting invalidation trusts the node's own gossip
   surviving_session,          ///< machine: a session outlives the narrowing of its token
   stale_lease,                ///< engine: counts a session's validity from the answer, not from the question
   reused_token,               ///< machine: hands a lock on under the fence of the one before

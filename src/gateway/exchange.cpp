@@ -207,7 +207,7 @@ void exchange::let_in() {
       refuse(errc::bad_argument, fmt::format("this route does not support the {} header: remove it", header));
   if (route_->needs && (route_->has_name() || route_->sees_all)) check_reach(name);
   read_session();
-  requires_quorum() ? follow_quorum() : read_body();
+  requires_quorum() && !acts_before_quorum() ? follow_quorum(false) : read_body();
 }
 
 bool exchange::requires_quorum() const {
@@ -217,9 +217,11 @@ bool exchange::requires_quorum() const {
   return value == "true";
 }
 
+bool exchange::acts_before_quorum() const { return route_->acts_before_wait && query.flag("wait"); }
+
 // A change that the node has received keeps its own outcome, because `no_quorum` promises that nothing was done.
-void exchange::follow_quorum() {
-  follow(wire::follow_quorum{}, [this, is_admitted = false](const wire::response& r, bool) mutable {
+void exchange::follow_quorum(bool is_admitted) {
+  follow(wire::follow_quorum{}, [this, is_admitted](const wire::response& r, bool) mutable {
     const auto* f = get_if<failure>(&r);
     if (!std::exchange(is_admitted, true)) return f != nullptr ? fail(problem_of(*f)) : read_body();
     if (f != nullptr && f->code == errc::no_quorum && (lasts() || !has_written_)) throw problem_of(*f);
@@ -256,6 +258,7 @@ void exchange::serve(std::string whole_body) {
     for (const auto required : parts_of(route_->required, ' '))
       if (required != "body") query.need({std::string(required).c_str()});
     route_->serve(*this);
+    if (acts_before_quorum() && requires_quorum()) follow_quorum(true);
     if (may_shed && !is_finished_ && !lasts())
       unanswered_ = account_->unanswered.insert(account_->unanswered.end(), all.now());
     if (lasts()) body_memory_.release();

@@ -78,7 +78,6 @@ class exchange : public std::enable_shared_from_this<exchange> {
   std::optional<machine::lock_guard> guard() const;
   std::uint32_t limit() const;
   bool is_batch() const { return asked.has_batch_type || query.flag("batch"); }
-  bool requires_quorum() const;
   /// Returns the parameter `client`, by which a client library identifies itself without a session.
   std::string client_id() const;
 
@@ -202,7 +201,9 @@ class exchange : public std::enable_shared_from_this<exchange> {
   void look_up_token();
   void let_in();
   void read_session();
-  void follow_quorum();
+  bool requires_quorum() const;
+  bool acts_before_quorum() const;
+  void follow_quorum(bool is_admitted);
   void read_body();
   void need_token();
   void write_end(const problem*);

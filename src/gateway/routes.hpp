@@ -37,10 +37,11 @@ struct route {
   std::string_view lines{};     ///< the shapes in its stream, beside beats and the end
   unsigned status = 200;
   std::size_t most_body = 1u << 20;
-  bool sees_all = false;      ///< it tells of all names: not for tokens that have some
-  bool body_goes_on = false;  ///< a chunked body is lines, which come while it is answered
-  bool sheddable = true;      ///< Under overload, it may be refused because of a large body or a large response.
-  bool may_be_item = true;    ///< A batch may contain it, unless the request asks for a stream or a long poll.
+  bool sees_all = false;          ///< it tells of all names: not for tokens that have some
+  bool body_goes_on = false;      ///< a chunked body is lines, which come while it is answered
+  bool sheddable = true;          ///< Under overload, it may be refused because of a large body or a large response.
+  bool may_be_item = true;        ///< A batch may contain it, unless the request asks for a stream or a long poll.
+  bool acts_before_wait = false;  ///< With `wait`, it takes effect even if it then fails for lack of a quorum.
   session_use session = session_use::none;
 
   bool has_name() const { return path.ends_with('/'); }

@@ -542,7 +542,7 @@ constexpr auto all_options = std::to_array<option>({
     {"visible", "integer",
      "The `last` of an earlier cursor response. If the node lacks this entry, it catches up first, which needs a "
      "quorum."},
-    {"wait", "boolean", "Respond only after all live nodes have applied the invalidation."},
+    {"wait", "boolean", "Respond only after all working members have applied it. This needs a quorum."},
     {"wait_ms", "integer",
      "How long to wait for the lock or leadership. With 0, the request tries once. By default, it waits indefinitely. "
      "For a queue entry, how long to wait for a final state. For an index feed, how long to wait for entries, up to a "

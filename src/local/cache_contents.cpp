@@ -177,6 +177,18 @@ cache_contents::weighed cache_contents::weigh(const std::string& key, value v) c
   return {std::move(v), weight, std::move(own)};
 }
 
+void cache_contents::track_for_eviction(entry& e, const weighed& v) {
+  if (opt_.exempts_expiring && v.own.lasts) return eviction_->remove(e);
+  const auto weight = static_cast<std::uint32_t>(v.weight);
+  if (e.is_tracked) {
+    eviction_->weigh(e, weight);
+    e.use();
+  } else {
+    e.weight = weight;
+    eviction_->add(e, hits());
+  }
+}
+
 void cache_contents::set(const std::string& key, weighed v, time now, entry* e, bool remote) {
   const bool known = e != nullptr;
   const auto most = opt_.max_weight ? std::min<std::uint64_t>(*opt_.max_weight, heaviest) : heaviest;
@@ -187,11 +199,10 @@ void cache_contents::set(const std::string& key, weighed v, time now, entry* e, 
   }
   if (!known) {
     e = &has_.entries.add(key_hash(key), key);
-    e->weight = static_cast<std::uint32_t>(v.weight);
-    if (eviction_) eviction_->add(*e, hits());
     if (opt_.expire_after_access) has_.by_use.push(*e);
     if (opt_.expire_after_write) has_.by_write.push(*e);
   }
+  if (eviction_) track_for_eviction(*e, v);
   if (e->is_counted_apart() && apart_ > 0) --apart_;
   if (known) loans_.secure(&e->what);
   dead_.push_back(e->replace(std::move(v.what), lanes_.here()));
@@ -199,7 +210,6 @@ void cache_contents::set(const std::string& key, weighed v, time now, entry* e, 
   e->used = now;
   e->refresh_after = 1;
   if (known) {
-    if (eviction_) eviction_->weigh(*e, static_cast<std::uint32_t>(v.weight)), e->use();
     if (opt_.expire_after_access) has_.by_use.push_again(*e);
     if (opt_.expire_after_write) has_.by_write.push_again(*e);
   }

@@ -43,6 +43,7 @@ class cache_contents {
   };
   struct options {
     std::optional<std::size_t> max_entries{}, max_weight{};  // one of them at most
+    bool exempts_expiring = false;  ///< Entries with their own TTL are not evicted, and do not count as entries.
     /// With max_weight. Called without a lock; none weighs less than 1.
     std::function<std::uint64_t(const std::string& key, const void* value)> weigh{};
     /// Called without a lock, as that is.
@@ -208,6 +209,7 @@ class cache_contents {
   weighed weigh(const std::string& key, value) const;
   entry* current(std::string_view key, time now);  ///< drops it when it is expired; null when there is none
   void use(entry&, time now) const;
+  void track_for_eviction(entry&, const weighed&);
   void set(const std::string& key, weighed, time now, entry*, bool remote = false);
   static bool granted(const permit& may) { return !may || may(); }
   /// In the table: somebody's of that key. Null: none, and the caller's is there now.

@@ -41,9 +41,12 @@ void eviction::weigh(item& i, std::uint32_t weight) noexcept {
 void eviction::add(item& i, std::uint64_t hits) {
   if (history_) note_miss(i.hash, hits);
   push(i, part::fresh);
+  i.is_tracked = true;
 }
 
-void eviction::remove(item& i) noexcept { take(i); }
+void eviction::remove(item& i) noexcept {
+  if (std::exchange(i.is_tracked, false)) take(i);
+}
 
 void eviction::clear() noexcept {
   items_ = {};

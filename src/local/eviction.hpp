@@ -36,6 +36,7 @@ class eviction {
     const std::uint64_t hash;
     std::atomic<std::uint8_t> uses = 0;  // since it was looked at
     part in = part::fresh;
+    bool is_tracked = false;   // It was added, and has not been removed since.
     std::uint32_t weight = 1;  // at least; changed by weigh() while it is in a cache
   };
 
@@ -44,6 +45,7 @@ class eviction {
 
   /// `hits`: of the cache, so far.
   void add(item&, std::uint64_t hits);
+  /// Does nothing if the item is not tracked.
   void remove(item&) noexcept;
   void weigh(item&, std::uint32_t weight) noexcept;
   /// All items are gone; what is known about their keys stays.

@@ -210,17 +210,25 @@ TEST_CASE("flushing and counting can be turned off") {
   CHECK(goes.stats().misses == 0);
 }
 
-TEST_CASE("a cache without expiry or limit is a warning, a single value is not") {
+TEST_CASE("a cache without a capacity keeps 10,000 entries that have no expiry, and logs its first eviction") {
   mailbox<std::string> lines;
   one_node w({.log = [&](const std::string& line) {
-    if (line.find("neither an expiry nor a limit") != std::string::npos) lines.put(line);
+    if (line.find("default capacity") != std::string::npos) lines.put(line);
   }});
-  const auto load = [](const int& k) { return k; };
-  w.n.caches().reference<int>("r", [] { return 1; });
-  w.n.caches().get<int, int>("bounded", load, {.expire_after_write = 1s});
-  w.n.caches().get<int, int>("unbounded", load);
-  CHECK(lines.take().find("cache unbounded ") != std::string::npos);
-  w.n.caches().local<int, int>("own", load);
-  CHECK(lines.take().find("cache own ") != std::string::npos);
-  CHECK(lines.size() == 0);
+  constexpr std::size_t asked = 10'100;
+  const auto kept = [&](const char* name, cache_settings s,
+                        std::function<entry_options(const int&, const int&)> f = {}) {
+    s.serve_unverified = true;
+    auto c = w.n.caches().get<int, int>(
+        name, [](const int& k) { return k; }, s, {}, std::move(f));
+    for (std::size_t k = 0; k < asked; ++k) c.get(static_cast<int>(k));
+    return c.keys().size();
+  };
+  CHECK(kept("unbounded", {.max_entries = cache_settings::unbounded}) == asked);
+  CHECK(kept("expiring", {.expire_after_write = 1h}) == asked);
+  CHECK(kept("limited", {.max_entries = 10'000}) == 10'000);
+  CHECK(kept("plain", {}) == 10'000);
+  CHECK(kept("mixed", {}, [](int k, int) { return k < 40 ? entry_options{1h} : entry_options{}; }) == 10'040);
+  CHECK(kept("own", {.local = true}) == 10'000);
+  for (const auto* name : {"'plain'", "'mixed'", "'own'"}) CHECK(lines.take().find(name) != std::string::npos);
 }

@@ -296,6 +296,8 @@ TEST_CASE("nodes that give a cache other settings say so") {
   const auto load = [](int k) { return k; };
   w.nodes[0].caches().get<int, int>("same", load, {.max_entries = 10});
   w.nodes[1].caches().get<int, int>("same", load, {.max_entries = 10});
+  w.nodes[0].caches().get<int, int>("default", load);
+  w.nodes[1].caches().get<int, int>("default", load, {.max_entries = cache_settings::unbounded});
   w.nodes[0].caches().get<int, int>("other", load, {.max_entries = 10});
   w.nodes[1].caches().get<int, int>("other", load, {.max_entries = 11});
   CHECK(lines.take().find("cache other has different settings on a") != std::string::npos);

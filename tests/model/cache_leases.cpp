@@ -145,8 +145,8 @@ int main() {
       {"the node grants before it has announced itself", Fault::grants_unannounced},
       {"a restarted node ignores its earlier leases", Fault::forgets_on_restart},
       {"a new lease does not clear the cache", Fault::omits_reset},
-      {"no quorum is required, and gossip is right", Fault::gossip_is_right, safe},
-      {"no quorum is required, and gossip is wrong", Fault::trusts_gossip},
+      {"the origin is gossip-only, and gossip is right", Fault::gossip_is_right, safe},
+      {"the origin is gossip-only, and gossip is wrong", Fault::trusts_gossip},
       {"the origin ignores leases that were granted after its verdict", Fault::ignores_unseen_leases},
   });
 }

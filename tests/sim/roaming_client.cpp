@@ -107,7 +107,6 @@ void roaming_client::update_spells() {
   }
 }
 
-// The client keeps no follow_quorum call for this, so that only the invalidation's own rule protects it.
 void roaming_client::invalidate() {
   const auto node = random_.below(world_.size());
   const auto* state = world_.up(node) ? world_.node(node).look().machine : nullptr;
@@ -120,7 +119,7 @@ void roaming_client::invalidate() {
   for (std::size_t n = 0; n < world_.size(); ++n)
     if (expected[n].session && world_.now() - expected[n].since > 1s) work_.caches.loaded(n, key);
   const auto version = work_.caches.changed(key);
-  const wire::invalidate_cache request{.cache = "names", .key = key, .wait = true, .require_quorum = true};
+  const wire::invalidate_cache request{.cache = "names", .key = key, .wait = true};
   work_.call(node, request, [this, expected, key, version, node](engine::call_id, const wire::response& r, bool) {
     if (!holds_alternative<wire::done>(r)) return;
     work_.marks.add("world.quorum_invalidations");

@@ -213,8 +213,7 @@ void invalidate(exchange& x) {
                                .key = x.query.bytes("key"),
                                .wait = x.query.flag("wait"),
                                .copy = std::move(copy),
-                               .mark = x.query.text("mark"),
-                               .require_quorum = x.requires_quorum()},
+                               .mark = x.query.text("mark")},
         [&x](const wire::done&) { x.reply(); });
 }
 
@@ -245,10 +244,10 @@ std::span<const route> message_routes() {
        .body = "cache_poll", .answer = "cache_lease", .most_body = 8u << 10, .sheddable = false, .may_be_item = false},
       {.method = "DELETE", .path = "caches/", .needs = role::write, .serve = invalidate,
        .help = "Invalidate a key, a cache tag or the whole cache on all nodes.", .options = "key mark wait schema",
-       .status = 204},
+       .status = 204, .acts_before_wait = true},
       {.method = "PUT", .path = "caches/", .needs = role::write, .serve = invalidate,
        .help = "Invalidate a key on all nodes, and send the body as its new value to caches that copy values.",
-       .options = "key schema wait", .required = "key", .body = "bytes", .status = 204},
+       .options = "key schema wait", .required = "key", .body = "bytes", .status = 204, .acts_before_wait = true},
   };
   // clang-format on
   return rows;

@@ -30,6 +30,10 @@ void quorum_watch::follow(call_id id, duration timeout) {
   // The node asks for confirmations only while it has callers, so the first caller may have to wait for one.
   const auto patience = replica_ ? 2 * replica_->core().read_patience() : duration::zero();
   waiting_.emplace(id, ctx_.now.steady + std::min(timeout, patience));
+  refresh();
+}
+
+void quorum_watch::refresh() {
   if (!is_current()) reads_.refresh();
 }
 

@@ -25,11 +25,12 @@ class quorum_watch {
   void respond();
   /// Asks a quorum for a new confirmation if callers depend on one that is getting old.
   void chore();
-
- private:
   bool is_current() const;
+  /// Asks a quorum for a confirmation, unless the replica is current.
+  void refresh();
   failure why_not_current() const;
 
+ private:
   context& ctx_;
   const std::optional<replica>& replica_;
   reads& reads_;

@@ -197,7 +197,7 @@ struct Request $C.variant("wire") {
         lock @97 :Text $C.name;
         fence @98 :UInt64;
       }
-      requireQuorum @204 :Bool;
+      requireQuorum @204 :Bool $C.custom;  # It is not used.
     }
     listCaches @45 :Void;
     publish :group {

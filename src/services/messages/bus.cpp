@@ -52,11 +52,7 @@ std::string bus::refusal_of(const std::string& cache) const {
 
 void bus::register_cache(call_id id, const wire::register_cache& r) {
   if (auto ok = machine::check_name("cache", r.cache); !ok) return ctx_.reply(id, ok.error());
-  if (r.unbounded) {
-    ctx_.stats.add("cache.unbounded");
-    ctx_.log(log_level::warn,
-             fmt::format("cache {} has neither an expiry nor a limit: its memory use can grow without bound", r.cache));
-  }
+  if (r.unbounded) ctx_.stats.add("cache.unbounded");
   if (r.local) return ctx_.reply(id, wire::done{});
   if (auto why = refusal_of(r.cache); !why.empty()) return ctx_.refuse(id, errc::limit, std::move(why));
   const bool is_told = r.max_staleness > 0ms;
@@ -141,17 +137,38 @@ void bus::invalidate(call_id id, const wire::invalidate_cache& i, instant deadli
   deliver(i.cache, i.key, ctx_.self, i.except, v.copy, i.mark);
   if (!i.wait) return ctx_.reply(id, wire::done{});
   std::set<node_id> missing(others.begin(), others.end());
-  const bool requires_quorum = i.require_quorum && replica_ && ctx_.opt->bug != planted_bug::minority_confirmation;
-  if (requires_quorum)
-    for (const auto& [n, member] : replica_->machine().members())
-      if (n != ctx_.self && may_serve_caches(n) && missing.insert(n).second) send(n, v);
   for (const auto& [grantor, expiry] : grantors_.departed()) missing.insert(grantor);
   if (leases_.hold({ctx_.self, {ctx_.boot, i.cache, v.seq}})) missing.insert(ctx_.self);
-  if (missing.empty()) return ctx_.reply(id, wire::done{});
-  waits_[i.cache].open.emplace(v.seq, waiting{id, std::move(missing), deadline, requires_quorum});
+  if (!trusts_gossip()) {
+    awaiting_quorum_.insert(id);
+    quorum_.refresh();
+  } else if (missing.empty()) {
+    return ctx_.reply(id, wire::done{});
+  }
+  waits_[i.cache].open.emplace(v.seq, waiting{id, std::move(missing), deadline});
   wait_of_.emplace(id, std::pair(i.cache, v.seq));
   wait_deadlines_.emplace(deadline, i.cache, v.seq);
   wake_ = std::min(wake_, deadline);
+}
+
+bool bus::trusts_gossip() const { return ctx_.opt->gossip_only || ctx_.opt->bug == planted_bug::minority_confirmation; }
+
+// The gossip of a partitioned node shows the majority as unreachable, and an old replica may lack members.
+void bus::await_members() {
+  if (awaiting_quorum_.empty() || !quorum_.is_current()) return;
+  auto members = live();
+  for (const auto& [n, member] : replica_->machine().members())
+    if (n != ctx_.self && !members_.lives(n) && may_serve_caches(n)) members.push_back(n);
+  std::set<node_id> added;
+  for (const auto id : std::exchange(awaiting_quorum_, {})) {
+    const auto& [cache, seq] = wait_of_.at(id);
+    auto& awaited = waits_.at(cache);
+    auto& missing = awaited.open.at(seq).missing;
+    for (const auto n : members)
+      if (awaited.confirmed[n] < seq && missing.insert(n).second) added.insert(n);
+    if (missing.empty()) end_wait(id, wire::done{});
+  }
+  for (const auto n : added) repeat_awaited(n);
 }
 
 bool bus::follows(const std::string& stream) const { return stream == shared_stream || caches_.contains(stream); }
@@ -288,7 +305,7 @@ void bus::confirm(waits::iterator w, node_id from, std::uint64_t upto) {
   std::vector<call_id> complete;
   for (; it != w->second.open.end() && it->first <= upto; ++it) {
     it->second.missing.erase(from);
-    if (it->second.missing.empty()) complete.push_back(it->second.call);
+    if (is_complete(it->second)) complete.push_back(it->second.call);
   }
   for (const auto id : complete) end_wait(id, wire::done{});
 }
@@ -361,14 +378,14 @@ void bus::excuse(Predicate is_excused) {
   for (auto& [cache, awaited] : waits_)
     for (auto& entry : awaited.open) {
       auto& w = entry.second;
-      std::erase_if(w.missing, [&](node_id n) { return is_excused(w, n); });
-      if (w.missing.empty()) complete.push_back(w.call);
+      std::erase_if(w.missing, is_excused);
+      if (is_complete(w)) complete.push_back(w.call);
     }
   for (const auto id : complete) end_wait(id, wire::done{});
 }
 
 void bus::stop_waiting_for(node_id who) {
-  excuse([who](const waiting& w, node_id n) { return n == who && !w.requires_quorum; });
+  if (trusts_gossip()) excuse([who](node_id n) { return n == who; });
 }
 
 void bus::excuse_failed() {
@@ -377,9 +394,8 @@ void bus::excuse_failed() {
   for (const auto n : grantors_.all())
     if (!members_.lives(n) && is_working_member(n)) unseen_leases_[n] = now + wire::max_cache_lease;
   std::erase_if(unseen_leases_, [now](const auto& lease) { return lease.second <= now; });
-  excuse([this](const waiting& w, node_id n) {
-    return w.requires_quorum && n != ctx_.self && !members_.lives(n) && !grantors_.departed().contains(n) &&
-           !may_serve_caches(n);
+  excuse([this](node_id n) {
+    return n != ctx_.self && !members_.lives(n) && !grantors_.departed().contains(n) && !may_serve_caches(n);
   });
 }
 
@@ -442,6 +458,7 @@ void bus::end_wait(call_id id, wire::response r) {
 bool bus::drop_wait(call_id id) {
   const auto found = wait_of_.extract(id);
   if (!found) return false;
+  awaiting_quorum_.erase(id);
   const auto& [cache, seq] = found.mapped();
   const auto w = waits_.find(cache);
   const auto it = w->second.open.find(seq);
@@ -500,8 +517,17 @@ void bus::chore() {
   std::erase_if(caches_, [&](const auto& c) { return c.second.streams.empty() && !leases_.has(c.first); });
   trust_.hurry();
   tell_verified();
+  if (!awaiting_quorum_.empty()) quorum_.refresh();
   excuse_failed();
   clear_after_crashes();
+}
+
+std::string bus::why_incomplete(const waiting& w) const {
+  if (awaiting_quorum_.contains(w.call))
+    return fmt::format("the invalidation continues, but cannot be confirmed: {}", quorum_.why_not_current().message);
+  const auto* m = members_.find(*w.missing.begin());
+  return fmt::format("{} members have not confirmed the invalidation yet, among them {}", w.missing.size(),
+                     m ? m->info.name : "?");
 }
 
 void bus::run_timers() {
@@ -525,10 +551,7 @@ void bus::run_timers() {
       break;
     }
     const auto& late = waits_.at(cache).open.at(seq);
-    const auto* m = members_.find(*late.missing.begin());
-    end_wait(late.call, failure{errc::indeterminate,
-                                fmt::format("{} live nodes have not confirmed the invalidation yet, among them {}",
-                                            late.missing.size(), m ? m->info.name : "?")});
+    end_wait(late.call, failure{errc::indeterminate, why_incomplete(late)});
   }
 }
 

@@ -21,6 +21,7 @@
 #include "kernel/context.hpp"
 #include "kernel/fan_out.hpp"
 #include "kernel/links.hpp"
+#include "kernel/requests/quorum_watch.hpp"
 #include "services/messages/cache_leases.hpp"
 #include "services/messages/cache_trust.hpp"
 #include "services/messages/invalidation_gate.hpp"
@@ -32,11 +33,13 @@ namespace coterie::engine {
 
 class bus {
  public:
-  bus(context& c, links& l, swim::membership& m, const std::optional<replica>& r, disk_queue& d, bool was_grantor)
+  bus(context& c, links& l, swim::membership& m, const std::optional<replica>& r, quorum_watch& q, disk_queue& d,
+      bool was_grantor)
       : ctx_(c),
         links_(l),
         members_(m),
         replica_(r),
+        quorum_(q),
         trust_(c, r, m),
         leases_(c, was_grantor),
         grantors_(c, l, m, d),
@@ -46,6 +49,9 @@ class bus {
   // caches
   void register_cache(call_id, const wire::register_cache&);
   void invalidate(call_id, const wire::invalidate_cache&, instant deadline);
+  /// Once the replica is current, adds its members to the waiting invalidations that do not know them yet. It must be
+  /// called at the end of each turn.
+  void await_members();
   void poll_caches(call_id, std::span<const wire::poll_cache>, bool is_list);
   cache_leases& leases() { return leases_; }
   invalidation_gate& gate() { return gate_; }
@@ -136,12 +142,11 @@ class bus {
     instant clear_at = never;  // If it is still unreachable then, and its farewell is missing, it counts as crashed.
   };
   using origin_key = std::pair<node_id, std::string>;  // and the stream
-  /// Who waits until all live nodes have applied an invalidation.
+  /// A call that waits until the members have applied an invalidation.
   struct waiting {
     call_id call;
     std::set<node_id> missing;
     instant deadline;
-    bool requires_quorum;  // A missing node is then excused only by excuse_failed().
   };
   using waiters = std::map<std::uint64_t, waiting>;  // by its number
   struct cache_waits {
@@ -184,6 +189,10 @@ class bus {
   void acknowledge(node_id origin, const wire::invalidation_ack&);
   void settle_leases();
   instant verified_as_of(const std::string& cache);
+  /// Returns true if gossip alone decides which members an invalidation waits for.
+  bool trusts_gossip() const;
+  bool is_complete(const waiting& w) const { return w.missing.empty() && !awaiting_quorum_.contains(w.call); }
+  std::string why_incomplete(const waiting&) const;
   bool is_working_member(node_id) const;
   bool may_serve_caches(node_id n) const { return is_working_member(n) || unseen_leases_.contains(n); }
   template <class Predicate>
@@ -206,6 +215,7 @@ class bus {
   links& links_;
   swim::membership& members_;
   const std::optional<replica>& replica_;
+  quorum_watch& quorum_;
   cache_trust trust_;
   cache_leases leases_;
   lease_grantors grantors_;
@@ -219,6 +229,7 @@ class bus {
   std::set<origin_key> behind_;  // the keys of progress_ that are behind
   std::map<node_id, life> lives_;
   waits waits_;
+  std::set<call_id> awaiting_quorum_;  // These calls do not know yet which members they must wait for.
   // A grantor that only this node has lost may still grant leases. They expire by these times.
   std::map<node_id, instant> unseen_leases_;
   std::map<call_id, std::pair<std::string, std::uint64_t>> wait_of_;          // cache and number

@@ -159,14 +159,11 @@ struct register_cache {
 struct invalidate_cache {
   std::string cache;
   std::optional<std::string> key;  ///< nullopt = the whole cache
-  bool wait = false;               ///< until every live node has applied it
+  bool wait = false;               ///< until every member that may serve caches has applied it
   std::uint64_t except = 0;        ///< the register_cache call that need not be told
   std::optional<cache_copy> copy{};
   std::optional<machine::lock_guard> guard{};
   std::string mark{};  ///< without a key: only entries with this mark
-  /// With `wait`, only the cluster can excuse a member, because this node's gossip is wrong if the node is partitioned.
-  /// The caller must hold a follow_quorum call, which ensures that the replica is current.
-  bool require_quorum = false;
 
   using response_type = done;
   static constexpr operation traits() { return {access_mode::write, prerequisite::none, admitted::while_stopping}; }

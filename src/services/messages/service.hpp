@@ -23,14 +23,17 @@ struct message_service final : service_without_work {
   void on_happening(const machine::happening&) override;
   void on_log_settled() override;
   void announce(const machine::happening&) override {}
-  void end_turn() override { bus.tell_listeners(); }
+  void end_turn() override {
+    bus.await_members();
+    bus.tell_listeners();
+  }
   void announce_invalidations();
   void poll_caches(const admitted_call&, std::vector<wire::poll_cache>, bool is_list);
   void invalidate_fenced(const admitted_call&, const wire::invalidate_cache&);
 
   kernel& k;
   fenced_calls& fenced;
-  coterie::engine::bus bus{k.ctx, k.links, k.members, k.replica, k.disk, k.initial.lease_grantor};
+  coterie::engine::bus bus{k.ctx, k.links, k.members, k.replica, k.quorum, k.disk, k.initial.lease_grantor};
   coterie::engine::questions questions{k.ctx, k.links, k.members, k.names};
   cache_agreement cache_settings{k.ctx, {k.members, k.names, bus, k.events}};
   gap_notices gaps{k.ctx, k.replica, k.members, bus};

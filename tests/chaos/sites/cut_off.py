@@ -50,8 +50,8 @@ def within_the_site(s: stage, caches: dict[str, listener], mark: str) -> None:
     check_eventually("gossip goes on within the site", lambda: all(s.members(n)["d"]["tags"].get("mark") == mark for n in SITE))
     hears = listener(s.door("f")("GET", f"messages/{mark}"))
     check_eventually("and messages", lambda: s.door("e")("POST", f"messages/{mark}", "hello").status == 202 and hears.of("message"), seen=hears.lines)
-    waited = s.door("d")("DELETE", "caches/prices", key=mark, wait=True, timeout_ms=20_000)
-    check("an invalidation is acknowledged", waited.status == 204, waited.body)
+    waited = s.door("d")("DELETE", "caches/prices", key=mark, wait=True, timeout_ms=500)
+    check("a waiting invalidation is not confirmed", waited.code == "indeterminate", waited.body)
     check_eventually("and invalidations", lambda: all({"type": "invalidated", "key": mark} in caches[n].lines for n in SITE))
     check_eventually("whose caches are told that they may miss some", lambda: all(not caches[n].of("verified")[-1]["is"] for n in SITE))
 

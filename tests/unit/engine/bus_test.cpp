@@ -146,7 +146,7 @@ TEST_CASE("who waits in vain is told for whom") {
   w.run(1100ms);
   const auto r = w.answers(id).list.front();
   REQUIRE(refusal(r) == errc::indeterminate);
-  REQUIRE_THAT(reason(r), ContainsSubstring("1 live nodes have not confirmed the invalidation yet, among them b"));
+  REQUIRE_THAT(reason(r), ContainsSubstring("1 members have not confirmed the invalidation yet, among them b"));
   REQUIRE(w.answers(gone).list.empty());
   REQUIRE(w.answers(later).list.empty());
   // The later one says that the earlier ones were applied.
@@ -562,11 +562,10 @@ TEST_CASE("without a log a node's caches are verified while it hears most member
   REQUIRE(get<wire::cache_verified>(w.answers(id).list.back()).is);
 }
 
-TEST_CASE("a cache without bounds is a warning; one of its caller alone is not registered") {
+TEST_CASE("a cache without bounds is counted; one of its caller alone is not registered") {
   bus_world w(1);
   REQUIRE(is<wire::done>(w.ask(0, wire::register_cache{.cache = "c", .unbounded = true, .local = true})));
   REQUIRE(w.counted(0, "cache.unbounded") == 1);
-  REQUIRE(w.logged(0, "cache c has neither an expiry nor a limit") == 1);
   REQUIRE(expect<wire::cache_list>(w.ask(0, wire::list_caches{})).caches.empty());
   w.cache(0);
   REQUIRE(w.counted(0, "cache.unbounded") == 1);

@@ -99,7 +99,8 @@ TEST_CASE("an invalidation waits for the cache leases of an unreachable node onl
   const auto late = w.invalidate(origin);
   w.run(wire::max_cache_lease - 100ms);
   for (const auto id : {early, late}) CHECK(w.answers(id).over != has_client);
-  for (const auto id : {early, late}) CHECK(w.completes(id, 200ms));
+  // The cluster must give the member up as well, and the origin checks that every 250 ms.
+  for (const auto id : {early, late}) CHECK(w.completes(id, 600ms));
 }
 
 TEST_CASE("a restarted node waits for its earlier cache leases only if it granted any") {

@@ -1,4 +1,6 @@
 // Callers that require a quorum, in each state in which a node knows too little.
+#include <algorithm>
+
 #include "catch.hpp"
 #include "services/journals/protocol.hpp"
 #include "services/kv/protocol.hpp"
@@ -27,7 +29,7 @@ void expect_no_quorum(nodes& w, const nodes::answered& responses, const std::str
   CHECK_THAT(f.message, ContainsSubstring(cause));
 }
 
-const wire::invalidate_cache quorum_invalidation{.cache = "c", .key = "k", .wait = true, .require_quorum = true};
+const wire::invalidate_cache waiting_invalidation{.cache = "c", .key = "k", .wait = true};
 
 void isolate_until_others_seem_dead(nodes& w, std::size_t node) {
   w.cut(node);
@@ -91,17 +93,16 @@ TEST_CASE("a gossip-only node ignores the requirement of a quorum") {
   w.run(3s);
   isolate_until_others_seem_dead(w, 0);
   CHECK(is<wire::done>(w.ask(0, wire::follow_quorum{})));
-  CHECK(is<wire::done>(w.ask(0, quorum_invalidation)));
+  CHECK(is<wire::done>(w.ask(0, waiting_invalidation)));
 }
 
-TEST_CASE("an isolated node confirms an invalidation that requires a quorum only after the others have applied it") {
+TEST_CASE("an isolated node confirms a waiting invalidation only after the others have applied it") {
   active_nodes w(3);
   const auto& cache = w.answers(w.call(1, wire::register_cache{"c"}));
   w.cut(0);
-  const auto& early = w.answers(w.call(0, quorum_invalidation, 5min));
+  const auto& early = w.answers(w.call(0, waiting_invalidation, 5min));
   isolate_until_others_seem_dead(w, 0);
-  CHECK(is<wire::done>(w.ask(0, wire::invalidate_cache{"c", "k", true})));
-  const auto& late = w.answers(w.call(0, quorum_invalidation, 5min));
+  const auto& late = w.answers(w.call(0, waiting_invalidation, 5min));
   w.run(10s);
   CHECK(early.list.empty());
   CHECK(late.list.empty());
@@ -114,7 +115,7 @@ TEST_CASE("an isolated node confirms an invalidation that requires a quorum only
   CHECK(cache.list.size() > before);
 }
 
-TEST_CASE("an invalidation that requires a quorum completes without a member that the cluster has given up") {
+TEST_CASE("a waiting invalidation completes without a member that the cluster has given up") {
   active_nodes w(3);
   w.kill(2);
   SECTION("because gossip has declared it unreachable") {}
@@ -123,7 +124,55 @@ TEST_CASE("an invalidation that requires a quorum completes without a member tha
     for (std::size_t i = 0; i < 2; ++i) w.restart(i);
     REQUIRE(is<wire::done>(w.ask(0, wire::wait_visible{})));
   }
-  const auto& responses = w.answers(w.call(0, quorum_invalidation, 10s));
+  const auto& responses = w.answers(w.call(0, waiting_invalidation, 10s));
   REQUIRE(w.run_until([&] { return responses.over; }));
   CHECK(is<wire::done>(responses.list.front()));
+}
+
+TEST_CASE("a waiting invalidation that fails without a quorum takes effect locally, and is delivered later") {
+  active_nodes w(3);
+  const auto& here = w.answers(w.call(0, wire::register_cache{"c"}));
+  const auto& there = w.answers(w.call(1, wire::register_cache{"c"}));
+  const auto has_key = [](const nodes::answered& cache) {
+    return std::ranges::any_of(cache.list, [](const wire::response& r) {
+      const auto* i = get_if<wire::invalidation_out>(&r);
+      return i != nullptr && i->key == "k";
+    });
+  };
+  isolate_until_others_seem_dead(w, 0);
+  const auto f = expect<failure>(w.ask(0, waiting_invalidation));
+  CHECK(f.code == errc::indeterminate);
+  CHECK_THAT(f.message, ContainsSubstring("no contact with a majority"));
+  CHECK((has_key(here) && !has_key(there)));
+  w.cut(0, false);
+  CHECK(w.run_until([&] { return has_key(there); }, 60s));
+}
+
+TEST_CASE("a waiting invalidation reaches a member that returned while its node was down") {
+  active_nodes w(4);
+  w.kill(3);
+  REQUIRE(w.run_until([&] { return w[0].look().members->alive_count() == 3; }, 60s));
+  w.run(5s);
+  w.kill(0);
+  w.restart(3);
+  w.run(10s);
+  const auto& cache = w.answers(w.call(3, wire::register_cache{"c"}));
+  w.lose = [](std::size_t, std::size_t to, const wire::peer_message& m) {
+    return to == 3 && holds_alternative<wire::invalidations>(m);
+  };
+  w.restart(0);
+  const auto& call = w.answers(w.call(0, waiting_invalidation, 5min));
+  const auto before = cache.list.size();
+  w.run(3s);
+  CHECK(call.list.empty());
+  w.lose = {};
+  REQUIRE(w.run_until([&] { return call.over; }, 60s));
+  CHECK(is<wire::done>(call.list.front()));
+  CHECK(cache.list.size() > before);
+}
+
+TEST_CASE("a waiting invalidation on a single node succeeds even before the node is ready") {
+  active_nodes w(1);
+  w.restart(0);
+  CHECK(is<wire::done>(w.ask(0, waiting_invalidation)));
 }

@@ -66,10 +66,17 @@ TEST_CASE("api: streams, waits and invalidations that require a quorum end with 
   const player c(s, requiring_quorum(line));
   s.answer<wire::follow_quorum>(wire::done{});
   CHECK(s.calls.size() > 1);
-  if (line.starts_with("DELETE")) CHECK(s.asked<wire::invalidate_cache>().require_quorum);
   s.answer<wire::follow_quorum>(quorum_lost, true);
   CHECK(c.has("no_quorum"));
   CHECK(s.hub->exchanges.empty());
+}
+
+TEST_CASE("api: a waiting invalidation that is refused for lack of a quorum still reaches the node") {
+  stage s;
+  const player c(s, requiring_quorum("DELETE /v1/caches/c?key=k&wait=true"));
+  CHECK(s.asked<wire::invalidate_cache>().key == "k");
+  s.answer<wire::follow_quorum>(quorum_lost, true);
+  CHECK(c.has("no_quorum"));
 }
 
 TEST_CASE_METHOD(token_holder, "api: a wait ends when its token is removed, expires or is narrowed") {
