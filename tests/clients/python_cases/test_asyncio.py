@@ -1,5 +1,7 @@
 """Cancellation, and the methods that have their own implementation for asyncio."""
 
+from __future__ import annotations
+
 import asyncio
 import os
 import threading
@@ -119,3 +121,22 @@ async def test_settings_snapshots_and_visibility(nodes, name, monkeypatch):
         await cluster.values.remove(f"{name}/b")
         assert [value.text async for value in snapshot] == ["2"]
         assert await cluster.journal(name).wait_visible()
+
+
+@pytest.mark.parametrize("instance", [None, "named"])
+async def test_a_new_loop_continues_after_the_gap_at_which_the_last_one_was_left(
+        nodes, cluster: coterie.Cluster, name: str, instance: str | None) -> None:
+    journal = cluster.journal(name)
+    async with nodes.connect_async(instance=instance, session_ttl=15) as client:
+        await client.journal(name).append("skipped")
+        await client.journal(name).reset("c")
+        journal.append("lost")
+        journal.set_retention(1)
+        await asyncio.to_thread(eventually, lambda: not journal.read().entries)
+        journal.set_retention(3600)
+        kept = journal.append("kept")
+        async for item in client.journal(name).process("c"):
+            break  # The event loop closes this worker only after the next one has been created.
+        assert isinstance(item, coterie.Gap)
+        async with client.journal(name).process("c") as worker:
+            assert [entry.id for entry in (await worker.take(PATIENCE)).entries] == [kept]

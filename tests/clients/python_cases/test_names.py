@@ -70,7 +70,8 @@ ONLY_IN_CLI = {
     "queue entries": "max all", "queue retry": "dry-run", "queue cancel": "dry-run yes",
     "queue purge": "dry-run yes",
     "journal peek": "stale max-age", "journal count": "stale max-age",
-    "journal process": "follow drain-timeout", "journal follow": "all",
+    "journal process": "follow drain-timeout skip-gaps", "journal follow": "all",
+    "journal consumers": "instance", "journal skip-gap": "consumer instance",
     "kv list": "max after max-age", "token add": "from"}
 
 
