@@ -17,6 +17,7 @@ const METHODS = {
   "queue set": "Queue.configure Queue.setControls",
   "queue": "Queue.purge",
   "journal append": "Journal.append",
+  "journal process": "Journal.process",
   "journal": "Journal.peek Journal.follow",
   "kv put": "Values.put",
   "kv add": "Values.add",
@@ -33,7 +34,7 @@ const RENAMED = {
   "misfire": "onMisfire", "overlap": "onOverlap", "job add --tag": "tags", "job log --run": "fence",
   "ask --of": "node", "kv txn --ttl": "then", "kv txn --put": "then", "kv txn --add": "then",
   "kv txn --remove": "then", "kv txn --remove-prefix": "then", "kv txn --result": "complete",
-  "kv txn --skip-if-duplicate": "enqueue",
+  "kv txn --skip-if-duplicate": "enqueue", "journal process --skip-gaps": "onGap",
 };
 
 /** The commands and options that have no option as their counterpart, by reason. */
@@ -50,7 +51,8 @@ const OTHERWISE = Object.values({
   ],
   "the client lacks it": [
     "token add --from", "journal peek --stale", "journal peek --max-age", "journal count --stale",
-    "journal count --max-age", "kv list --after",
+    "journal count --max-age", "kv list --after", "journal consumers --instance",
+    "journal skip-gap",
   ],
 }).flat();
 
