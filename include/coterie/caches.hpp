@@ -29,7 +29,7 @@ namespace coterie {
 /// `cache.settings_differ`.
 struct cache_settings {
   /// Set max_entries to this value for a cache that never evicts.
-  static constexpr std::size_t unbounded = static_cast<std::size_t>(-1);
+  static constexpr std::size_t unbounded = static_cast<std::size_t>(-2);  // SIZE_MAX is an ordinary capacity.
 
   std::optional<std::size_t> max_entries{};  ///< Above this many entries, rarely used ones are evicted.
   std::optional<ms> expire_after_access{};   ///< An entry expires this long after its last get or put.
@@ -388,7 +388,7 @@ class cache {
   }
   /// Invalidates the key and waits like the overloads above. `by` is a lock that the caller must still hold. If that
   /// lock has been released or lost, the call fails with errc::lock_lost and invalidates nothing. Without a quorum, it
-  /// cannot check the lock, and invalidates nothing either.
+  /// cannot check the lock, so it invalidates the key only on this node.
   void invalidate_and_wait(const held_lock& by, const K& key, ms timeout = ms(5'000)) {
     core_.invalidate_and_wait(by, detail::encode_key(key), timeout);
   }

@@ -120,17 +120,18 @@ struct config_cache {
 struct config_journal {
   static subscription on_change(const journal& j, std::function<void()> f) { return j.on_config_change(std::move(f)); }
 
-  /// Returns the latest value that has this schema version. It searches the end of the journal first, and a longer part
-  /// only while other versions fill that one.
+  /// Returns the latest value that has this schema version. It searches backwards from the end of the journal, in
+  /// ranges of ids that grow quickly.
   static std::optional<bytes> newest(const journal& j, std::uint32_t schema) {
     constexpr std::uint64_t max_parts = config_entries::max_size / config_entries::part_size + 1;
-    const auto end = j.read(journal::from_now).next;
+    auto after = j.read(journal::from_now).next;
     for (auto ids = max_parts;; ids *= 16) {
-      const auto after = end - std::min(end, ids);
+      const auto until = after + max_parts;
+      after -= std::min(after, ids);
       std::optional<bytes> value;
       std::vector<journal_entry> recent;
-      for (journal_page page{{}, after, 1}; page.behind > 0;) {
-        page = j.read(page.next, 1'000);
+      for (journal_page page{{}, after, 1}; page.behind > 0 && page.next < until;) {
+        page = j.read(page.next);
         // The last entries stay, because a value may continue on this page.
         recent.erase(recent.begin(), recent.end() - std::min<std::ptrdiff_t>(std::ssize(recent), max_parts));
         std::ranges::move(page.entries, std::back_inserter(recent));

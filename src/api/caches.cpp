@@ -481,9 +481,10 @@ errand<void> remove_with_lock(const std::shared_ptr<cache_core::impl>& i, const 
   return reading<void>(wire::invalidate_cache{i->name, key, true, i->call.load().value, std::move(copy),
                                               machine::lock_guard{by.name, by.fence}},
                        [i, key, then](const result<wire::done>& r) -> result<void> {
+                         // After another error, the other nodes may have the invalidation.
+                         if (r || r.error().code != errc::lock_lost) then(*i, key);
                          if (!r) return tl::unexpected(r.error());
                          ++i->invalidations_out;
-                         then(*i, key);
                          return {};
                        });
 }

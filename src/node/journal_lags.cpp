@@ -1,6 +1,7 @@
 #include "node/journal_lags.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <set>
 #include <tuple>
 #include <utility>
@@ -42,17 +43,24 @@ void add_instance_lag(std::vector<journal_lag>& all, const machine::instance_id&
                   .consumer = consumer,
                   .has_gap = has_gap,
                   .is_estimate = retained.is_estimate || has_gap}});
+  all.back().is_stopped = !clients_in(r.machine()).has_session(instance);
   set_age(all.back(), *j, retained, r);
 }
 
+// Stopped instances cause only a notice, so their abandoned cursors must not displace those of running ones.
 void keep_worst(std::vector<journal_lag>& all, std::size_t max) {
   const auto rank = [](const journal_lag& l) {
-    return std::tuple_cat(std::tuple(-l.retention_used, ~l.cursor.behind),
+    return std::tuple_cat(std::tuple(l.is_stopped, -l.retention_used, ~l.cursor.behind),
                           std::tie(l.journal, l.cursor.consumer, l.cursor.instance));
   };
   std::ranges::sort(all, {}, rank);
   all.erase(std::ranges::unique(all, {}, rank).begin(), all.end());
-  all.resize(std::min(all.size(), max));
+  std::set<std::pair<std::string, bool>> seen;
+  std::vector<journal_lag> worst, others;
+  for (auto& l : all) (seen.emplace(l.journal, l.is_stopped).second ? worst : others).push_back(std::move(l));
+  std::ranges::move(others, std::back_inserter(worst));
+  worst.resize(std::min(worst.size(), max));
+  all = std::move(worst);
 }
 
 bool is_at_risk(const journal_lag& l) { return l.retention_used >= 0.5; }
@@ -166,7 +174,7 @@ void journal_lags::add_own_conditions(wire::conditions& all) const {
 void journal_lags::add_instance_conditions(wire::conditions& all) const {
   std::vector<const journal_lag*> running, stopped;
   for (const auto& l : of_instances_)
-    if (is_at_risk(l)) (clients_in(replica_->machine()).has_session(l.instance) ? running : stopped).push_back(&l);
+    if (is_at_risk(l)) (l.is_stopped ? stopped : running).push_back(&l);
   if (!running.empty()) all.push_back(condition_of("instance_journal_lag", running));
   if (!stopped.empty()) all.push_back(condition_of("stopped_instance_lag", stopped));
 }

@@ -23,6 +23,7 @@ struct journal_lag {
   wire::node_cursor cursor{};       ///< Its `node` is not set.
   std::uint64_t ordinal = 0;        ///< Only the cursors of nodes have one.
   double retention_used = 0;        ///< The share that the oldest unprocessed entry has used.
+  bool is_stopped = false;          ///< It belongs to an instance without a session.
 };
 
 /// Measures a node's cursor. Returns nullopt if its journal does not exist.
@@ -38,7 +39,7 @@ class journal_lags {
   void chore();
   /// Takes a step now, so that the lists below are current.
   void refresh();
-  /// These two lists begin with the worst lag.
+  /// These two lists begin with the worst cursor of each journal, so that many cursors of one hide no other.
   const std::vector<journal_lag>& own() const { return own_; }
   const std::vector<journal_lag>& of_instances() const { return of_instances_; }
   /// Measures all cursors of one journal that belong to this node or to an instance.

@@ -23,7 +23,7 @@ inline constexpr std::array known_counters = std::to_array<counter_info>({
     {"cache.other_settings", "Times another node was found to use different settings for the same cache"},
     {"cache.settings_not_told", "Announcements of this node's cache settings that gossip had no room for"},
     {"cache.stale_boot", "Cache invalidations that arrived from before their sender's last restart"},
-    {"cache.unbounded", "Caches opened with neither an expiry nor a size limit"},
+    {"cache.unbounded", "Caches opened with no expiry and an unbounded capacity"},
     {"control.bad_frame",
      "Control connections closed because the client sent a malformed frame or reused a call number"},
     {"control.closed", "Control connections that the client closed or that broke"},

@@ -224,6 +224,12 @@ TEST_CASE("jobs, questions, caches and the node itself without a thread that wai
   auto lease = got(w[0].locks().get("l").async_lock());
   got(here.async_invalidate(lease.guard(), 2, patience));
   CHECK(here.peek(2) == nullptr);
+  for (int i = 0; i < 20; ++i) {  // Many of these calls time out.
+    REQUIRE(eventually([&] { return here.get(2), here.peek(2) != nullptr; }));
+    std::error_code ec;
+    here.invalidate_and_wait(lease.guard(), 2, ms(i % 2), ec);
+    CHECK(here.peek(2) == nullptr);
+  }
 
   got(w[0].async_set_tags({{"k", "v"}}));
   CHECK(got(w[0].async_members()).at(0).tags.at("k") == "v");

@@ -89,7 +89,7 @@ TEST_CASE("moving a cursor changes no config, and its journal keeps no cursor") 
 TEST_CASE("a config finds its value behind many values of another schema") {
   one_node w;
   const settings large{{"text", std::string(60'000, 'x')}};
-  // This puts the value across the end of the first page of the whole journal.
+  // This puts the value across the end of a page.
   w.n.open_journal("settings").append(std::vector<journal_item>(970, {"2 1 1", "00"}));
   config<settings>(w.n, "settings").set(large);
   for (int i = 0; i < 2; ++i) w.n.open_journal("settings").append(std::vector<journal_item>(10'000, {"2 1 1", "00"}));

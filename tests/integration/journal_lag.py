@@ -77,6 +77,10 @@ def streams(c, api):
     api.must("POST", "results", {"ticket": gap["ticket"], "what": "done"})
     same("done passes it", stream.line()["entries"][0]["id"], retained)
     stream.close()
+    stream = api("POST", "work/journals/later", consumer="early")
+    check("a stream creates its cursor before the first entry",
+          eventually(lambda: [x["name"] for x in c.json("a", "journal", "consumers", "later")] == ["early"]))
+    stream.close()
     same("an unknown rule is refused", api("POST", "work/journals/http", None, {"Coterie-Gaps": "yes"}, consumer="asks").code, "bad_argument")
 
 

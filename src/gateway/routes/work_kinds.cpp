@@ -192,8 +192,8 @@ class journal_consumer final : public work {
     if (consumer_.empty()) refuse(errc::bad_name, "'consumer' is empty: specify a consumer name");
     x.follow(wire::watch_journal{x.name, consumer_, x.client_id()}, [this](const wire::response& r, bool) {
       if (const auto* f = get_if<failure>(&r)) return x.fail(*f);
-      if (holds_alternative<wire::done>(r)) return say_ready();
-      has_news_ = true;
+      if (holds_alternative<wire::done>(r)) say_ready();
+      has_news_ = true;  // The first request creates the cursor, even if there are no entries.
       if (!is_busy_) begin();
     });
   }

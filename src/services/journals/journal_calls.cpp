@@ -265,9 +265,11 @@ bool journal_calls::start(const std::string& place, call_id id, const wire::begi
     ctx_.reply(id, wire::journal_gap{next_token_, gap->report.first, gap->report.second}, false);
     return true;
   }
-  // From now on it is told of what goes before it came to it, also when it never gets through a batch.
-  if (const auto* j = journals_in(rep.machine()).find(b.journal); j != nullptr && !cursors_.contains(place))
-    save(place, {0, j->total - j->count}, {});
+  // From now on, the consumer is told of entries that expire, even if it never completes a batch.
+  if (!cursors_.contains(place)) {
+    const auto* j = journals_in(rep.machine()).find(b.journal);
+    save(place, {0, j != nullptr ? j->total - j->count : rep.machine().globals().removed.last_journal_id}, {});
+  }
   read_entries({.call = id, .journal = b.journal, .place = place, .from = at(place).id + 1, .max = b.max}, rep);
   return true;
 }

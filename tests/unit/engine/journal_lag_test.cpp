@@ -259,6 +259,39 @@ TEST_CASE("a lagging cursor is found among more cursors and journals than one st
   CHECK(lags_in(listed.back()) == lag_texts{"a  1"});
 }
 
+TEST_CASE("many cursors with a gap hide neither another journal nor a running instance") {
+  lag_world w(1);
+  w.append();
+  for (int i = 0; i < 200; ++i) w.reset(0, "c" + std::to_string(i));
+  for (int i = 0; i < 10; ++i) {
+    auto gone = w.connect("gone" + std::to_string(i));
+    for (int k = 0; k < 100; ++k) w.write(gone, wire::client_use_cursor{{"orders", "c" + std::to_string(k)}});
+    w.write(gone, wire::client_close{});
+  }
+  w.append();
+  w.expire_all();
+  w.retain(40s);
+  auto web = w.connect("web");
+  w.move(web, w.append());
+  w.append();
+  w.append("recent");
+  w.reset(0, "", "recent");
+  w.append("recent");
+  w.run(20s);
+  const auto found = w.lag_conditions();
+  CHECK(std::ranges::any_of(found, [](const wire::condition& c) { return c.is("instance_journal_lag"); }));
+  CHECK(lags_in(w.journals().at(1)) == lag_texts{"a  1"});
+}
+
+TEST_CASE("a consumer that starts before its journal exists is told of a gap") {
+  lag_world w(1);
+  CHECK(expect<wire::entries>(w.begin(wire::on_gap::fail)).list.empty());
+  w.append();
+  CHECK(lags_in(w.journals().at(0)) == lag_texts{"a mail 1"});
+  w.expire_all();
+  CHECK(refusal(w.begin(wire::on_gap::fail)) == errc::retention_gap);
+}
+
 TEST_CASE("an append under a known key fails if it has another number of entries") {
   lag_world w(1);
   const auto append = [&](std::size_t count) {

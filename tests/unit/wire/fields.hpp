@@ -152,6 +152,8 @@ constexpr E last_of() {
   if constexpr (std::is_same_v<E, wire::key_outcome>) return E::refused;
   if constexpr (std::is_same_v<E, wire::severity>) return E::critical;
   if constexpr (std::is_same_v<E, wire::answer_kind>) return E::busy;
+  if constexpr (std::is_same_v<E, wire::on_gap>) return E::deliver;
+  if constexpr (std::is_same_v<E, machine::cursor_edit>) return E::skip_gap;
 }
 
 // ---- random values -------------------------------------------------------------------------------------------------

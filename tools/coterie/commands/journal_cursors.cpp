@@ -68,12 +68,11 @@ bool knows_all_cursors(const wire::status_info& s) { return s.level.supported >=
 std::vector<wire::node_cursor> cursors_of(const std::string& journal, client& node, const common& c) {
   const auto status = node.ask(wire::get_status{}, c.patience());
   std::vector<wire::node_cursor> all;
-  if (!knows_all_cursors(status)) {
+  if (knows_all_cursors(status))
+    for (const auto& j : overview_with_cursors(node, c, wire::get_cursors{journal}).first_journals) all = cursors_in(j);
+  if (all.empty())  // The journal may not exist yet.
     for (const auto& x : node.ask(wire::list_consumers{journal}, c.patience()).consumers)
       all.push_back({.node = status.node, .id = x.cursor, .behind = x.count, .consumer = x.name});
-    return all;
-  }
-  for (const auto& j : overview_with_cursors(node, c, wire::get_cursors{journal}).first_journals) all = cursors_in(j);
   for (auto& x : all) {
     if (!x.is_estimate || x.has_gap) continue;
     const auto page = node.ask(wire::read_journal{journal, x.id, 1}, c.patience());

@@ -92,17 +92,15 @@ class journal_words : word_group {
   void cursors(CLI::App* g) {
     auto* o = add(g, "consumers", "List the cursors of all nodes and instances in a journal, with their lag", [this] {
       if (consumer_.empty()) return journal_consumers(c, name_);
-      return journal_remove_cursor(c, {name_, consumer_ == "-" ? "" : consumer_, instance_});
+      return journal_remove_cursor(c, cursor());
     });
     o->add_option("NAME", name_, "The name of the journal")->required();
     auto* remove = o->add_option("--remove", consumer_, "Delete this consumer's cursor on this node")
                        ->type_name("CONSUMER")
                        ->check(not_empty());
     add_instance(o)->needs(remove);
-    auto* s =
-        add(g, "skip-gap", "Move a cursor past the entries that have expired, without skipping retained ones", [this] {
-          return journal_skip_gap(c, {name_, consumer_, instance_});
-        });
+    auto* s = add(g, "skip-gap", "Move a cursor past the entries that have expired, without skipping retained ones",
+                  [this] { return journal_skip_gap(c, cursor()); });
     s->add_option("NAME", name_, "The name of the journal")->required();
     add_consumer(s, consumer_);
     add_instance(s);
@@ -122,6 +120,8 @@ class journal_words : word_group {
         ->type_name("NAME")
         ->check(not_empty());
   }
+
+  cursor_name cursor() const { return {name_, consumer_ == "-" ? "" : consumer_, instance_}; }
 
   CLI::Option* add_instance(CLI::App* to) {
     return to->add_option("--instance", instance_, "Change a cursor of this named instance instead of this node")
@@ -155,7 +155,8 @@ void add_journal_words(grammar& g) {
   g.add_note(
       "journal consumers",
       "The name - stands for a default cursor. COUNT includes expired entries, and OLDEST is the age of the first "
-      "unprocessed one. A removed cursor starts again at the oldest retained entry.");
+      "unprocessed one. Each other node reports only its 200 cursors with the worst lag. A removed cursor starts "
+      "again at the oldest retained entry.");
   g.add_example("journal consumers", "coterie journal consumers orders --remove mail --instance shop/web-1");
   g.add_example("journal skip-gap", "coterie journal skip-gap orders --consumer mail");
   g.add_example("journal set", "coterie journal set orders --retention 7d");

@@ -16,7 +16,7 @@ class message_words : word_group {
   void caches() {
     auto* g = add_group("cache", "Inspect and invalidate your applications' in-process caches");
     add(g, "list", "List this node's caches with their invalidation counts", [this] { return cache_list(c); });
-    auto* i = add(g, "invalidate", "Invalidate a cache on all live nodes, either completely or by key or tag", [this] {
+    auto* i = add(g, "invalidate", "Invalidate a cache, a key or a tag on all nodes, which needs a quorum", [this] {
       return cache_invalidate(c, name_, has_key_->count() > 0 ? std::optional(key_) : std::nullopt, mark_);
     });
     i->add_option("NAME", name_, "The name of the cache")->required();
