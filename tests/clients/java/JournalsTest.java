@@ -8,8 +8,10 @@ import static support.Waiting.eventually;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
@@ -129,6 +131,36 @@ final class JournalsTest extends Fixture {
       mock.next().stream("'type':'ready','ticket':'w.0'", "'type':'gap','first':2,'last':6");
       assertEquals(new Journal.Gap(2, 6), done(call));
     }
+  }
+
+  @Test
+  void closingConsumerReportsAWaitingGapThatHasNoTicket() throws Exception {
+    var isClosing = new CompletableFuture<Void>();
+    var gaps = new LinkedBlockingQueue<Journal.Gap>();
+    var starting = beside(() -> plain.journal("j").process("c", 9, new Journal.Processor() {
+      @Override
+      public Result handle(List<Journal.Entry> entries) {
+        return Result.done();
+      }
+
+      @Override
+      public void onGap(Journal.Gap gap) {
+        gaps.add(gap);
+        isClosing.join();
+      }
+    }));
+    var stream = mock.next().stream("'type':'ready','ticket':'w.0'",
+        "'type':'gap','first':2,'last':5", "'type':'gap','first':6,'last':7");
+    assertEquals(new Journal.Gap(2, 5), next(gaps));
+    var closing = beside(() -> {
+      done(starting).close();
+      return null;
+    });
+    mock.next().respond(204, "", "");
+    isClosing.complete(null);
+    assertEquals(new Journal.Gap(6, 7), next(gaps));
+    stream.cut();
+    done(closing);
   }
 
   @Test

@@ -41,7 +41,7 @@ final class Client {
   private final Set<Part> parts = new HashSet<>();
   private final Set<CursorTurn.Cursor> claimedCursors = new HashSet<>();
   private final Map<CursorTurn.Cursor, Long> cursorPositions = new LruMap<>(1000);
-  private final Map<CursorTurn.Cursor, Journal.Gap> thrownGaps =
+  private final Map<CursorTurn.Cursor, Journal.Gap> reportedGaps =
       Collections.synchronizedMap(new LruMap<>(1000));
   /** The cursors whose rewind is over, or null unless they belong to a data directory. */
   private volatile Set<CursorTurn.Cursor> rewound;
@@ -235,9 +235,9 @@ final class Client {
     return claimedCursors;
   }
 
-  /** Returns the modifiable map of the gaps that were thrown and are not acknowledged yet. */
-  Map<CursorTurn.Cursor, Journal.Gap> thrownGaps() {
-    return thrownGaps;
+  /** Returns the modifiable map of the gaps that were reported and may not be passed yet. */
+  Map<CursorTurn.Cursor, Journal.Gap> reportedGaps() {
+    return reportedGaps;
   }
 
   /** Ties the instance's cursors to the data directory of the managed node. */

@@ -4,19 +4,20 @@ import coterie.internal.Json;
 import java.util.Map;
 
 /**
- * Decides how one call of a {@code process} method treats a gap. If an earlier call of this client
- * ended with a GapException, this call acknowledges that gap instead of reporting it again.
+ * Decides how one call of a {@code process} method treats a gap. If onGap has returned for that
+ * gap, or an earlier call of this client has ended with its GapException, this call acknowledges
+ * the gap instead of reporting it again.
  */
 final class GapHandling {
-  private final Map<CursorTurn.Cursor, Journal.Gap> thrown;
+  private final Map<CursorTurn.Cursor, Journal.Gap> reported;
   private final CursorTurn.Cursor cursor;
-  /** The gap that had been thrown before this call began, until the first line. It may be null. */
+  /** The gap that this call may acknowledge, until a line shows that the cursor has passed it. */
   private Journal.Gap earlier;
 
   GapHandling(Client client, CursorTurn.Cursor cursor) {
     this.cursor = cursor;
-    thrown = client.thrownGaps();
-    earlier = thrown.get(cursor);
+    reported = client.reportedGaps();
+    earlier = reported.get(cursor);
   }
 
   /**
@@ -24,16 +25,19 @@ final class GapHandling {
    * this line. It must be called for each batch and gap.
    */
   Result acknowledgeEarlier(Json line) {
-    var gap = earlier;
+    if (earlier != null && awaitsResult(line) && Journal.Gap.of(line).first() <= earlier.last()) {
+      return Result.doneUpTo(earlier.last());
+    }
+    reported.remove(cursor, earlier);
     earlier = null;
-    return gap != null && thrown.remove(cursor, gap) && awaitsResult(line)
-        ? Result.doneUpTo(gap.last()) : null;
+    return null;
   }
 
-  /** Records that the call ends with a GapException for this line. */
-  void onThrown(Json line) {
+  /** Records that onGap has returned for this line, or that the call ends with its GapException. */
+  void onReported(Json line) {
     if (awaitsResult(line)) {
-      thrown.put(cursor, Journal.Gap.of(line));
+      earlier = Journal.Gap.of(line);
+      reported.put(cursor, earlier);
     }
   }
 

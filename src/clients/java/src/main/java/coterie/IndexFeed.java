@@ -142,6 +142,12 @@ public final class IndexFeed implements AutoCloseable {
   private final class Monitor {
     private final Loop loop = client.transport().loop();
     private final Loop.Timer timer = loop.timer(this::check);
+    /** The backlog consists of the entries after this id. */
+    private final long after;
+
+    Monitor(long after) {
+      this.after = after;
+    }
 
     /** The caller must hold the lock. */
     void start(long delay) {
@@ -165,7 +171,7 @@ public final class IndexFeed implements AutoCloseable {
     }
 
     private void count() {
-      var request = Request.get("journals", journal).option("after", progress.position());
+      var request = Request.get("journals", journal).option("after", after);
       fetch(request.option("limit", 1), page -> {
         if (page != null) {
           long behind = page.list("items").size() + page.number("behind");
@@ -284,7 +290,7 @@ public final class IndexFeed implements AutoCloseable {
       progress = new Progress(State.RETRYING, progress.position(), progress.behind(),
           Optional.of(error.getMessage()));
       long seen = requested;
-      new Monitor().start(0);
+      new Monitor(progress.position()).start(0);
       await(nanos, () -> stop.isSet() || requested > seen || regainedQuorum);
       monitor.stop();
     }
@@ -325,7 +331,7 @@ public final class IndexFeed implements AutoCloseable {
     long behind = step.number("behind");
     if (!entries.isEmpty()) {
       update(() -> show(State.CATCHING_UP, progress.position(), entries.size() + behind));
-      invoke("add", () -> {
+      invoke("add", progress().position(), () -> {
         index.add(entries);
         return null;
       });
@@ -349,7 +355,7 @@ public final class IndexFeed implements AutoCloseable {
       isVerified = false;
       show(State.REBUILDING, 0, 0);
     });
-    invoke("rebuild", () -> {
+    invoke("rebuild", order.number("position"), () -> {
       index.rebuild(new Rebuild(order.number("position"), order.flag("gap"), stop));
       return null;
     });
@@ -361,7 +367,7 @@ public final class IndexFeed implements AutoCloseable {
   }
 
   private long storedPosition() throws Problem {
-    return invoke("position", () -> {
+    return invoke("position", progress().position(), () -> {
       long stored = index.position();
       if (stored < 0) {
         throw new IllegalStateException("it returned " + stored + " instead of an id or 0");
@@ -370,8 +376,8 @@ public final class IndexFeed implements AutoCloseable {
     });
   }
 
-  private <T> T invoke(String name, Callable<T> method) throws Problem {
-    update(() -> new Monitor().start(CHECK_INTERVAL));
+  private <T> T invoke(String name, long after, Callable<T> method) throws Problem {
+    update(() -> new Monitor(after).start(CHECK_INTERVAL));
     try {
       return method.call();
     } catch (Throwable e) {

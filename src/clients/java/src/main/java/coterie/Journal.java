@@ -293,10 +293,11 @@ public final class Journal {
       } catch (GapException e) {
         // The callback may have failed with the gap of another journal.
         if (e.gap().equals(gap)) {
-          gaps.onThrown(line);
+          gaps.onReported(line);
         }
         throw e;
       }
+      gaps.onReported(line);
       return Result.done();
     }
     var entries = line.objects("entries", Entry::of);

@@ -109,7 +109,7 @@ public final class Journals {
       } catch (CoterieException failure) {
         e.addSuppressed(failure);
       }
-      gaps.onThrown(line);
+      gaps.onReported(line);
       throw e;
     }
     turn.finish(line, result);

@@ -42,8 +42,7 @@ final class StreamSupply implements Worker.Supply, Feed.Reader {
         closeIfOver();
         then.run();
       };
-      // A node of the previous release sends a gap without a ticket.
-      if (down || key.isEmpty()) {
+      if (down || item.isPassedGap()) {
         transport.loop().post(forget);
       } else {
         tell(this, key, result, forget);

@@ -232,10 +232,11 @@ final class Worker implements Subscription, Client.Part {
   void advance() {
     while (!waiting.isEmpty()) {
       var item = waiting.peek();
-      boolean goesBack = handsBack || !item.lease().isValid()
-          || waiting.size() > Math.max(MOST_WAITING, atATime) || waitingBytes > MOST_WAITING_BYTES;
+      boolean goesBack = !item.isPassedGap() && (handsBack || !item.lease().isValid()
+          || waiting.size() > Math.max(MOST_WAITING, atATime) || waitingBytes > MOST_WAITING_BYTES);
       boolean awaitsActivation = client.state() == Instance.State.ACTIVATING && followsInstance();
-      if (!goesBack && (running.size() >= atATime || awaitsActivation || closing)) {
+      if (!goesBack
+          && (running.size() >= atATime || awaitsActivation || closing && !item.isPassedGap())) {
         break;
       }
       waitingBytes -= waiting.remove().length();
@@ -287,7 +288,7 @@ final class Worker implements Subscription, Client.Part {
     var result = Result.retry("the handler failed");
     var lease = item.lease();
     item.runsOn(Thread.currentThread());
-    boolean begins = lease.isValid();
+    boolean begins = lease.isValid() || item.isPassedGap();
     try {
       result = Objects.requireNonNull(
           begins ? task.run(item.line(), lease.lost()) : Result.requeue(), NULL_RESULT);
