@@ -121,6 +121,10 @@ export class IndexFeed implements AsyncDisposable {
   #history: number | undefined;
   /** Whether the previous step was a rebuild. */
   #wasRebuilt = false;
+  /** Whether the node lacked a quorum at the latest check since the last successful step. */
+  #lacksQuorum = false;
+  /** Whether the node has regained its quorum since the latest step began. */
+  #hasRegainedQuorum = false;
   /** These count the calls of `rebuild`. */
   #requested = 0;
   #served = 0;
@@ -234,17 +238,25 @@ export class IndexFeed implements AsyncDisposable {
 
   /** The backoff ends early if the node regains a quorum, because the index may have needed one. */
   async #backOff(ms: number): Promise<void> {
-    const [{ addresses }, seen] = [this.#transport, this.#requested];
-    let [lackedQuorum, hasRegainedQuorum] = [false, false];
-    const isOver = (): boolean => this.#stop.aborted || this.#requested > seen || hasRegainedQuorum;
-    const checkQuorum = async (): Promise<void> => {
-      if ((await addresses.check(addresses.preferred))?.quorum) hasRegainedQuorum = lackedQuorum;
-      else lackedQuorum = true;
-      this.#changed.notify();
-    };
-    void checkQuorum();
-    await checkDuring(this.#changed.until(isOver, ms),
-      (signal) => Promise.all([checkQuorum(), this.#countBacklog(signal)]));
+    const seen = this.#requested;
+    const isOver = (): boolean =>
+      this.#stop.aborted || this.#requested > seen || this.#hasRegainedQuorum;
+    void this.#checkQuorum();
+    await this.#monitor(this.#changed.until(isOver, ms));
+  }
+
+  /** Follows the quorum and the backlog until `activity` has settled. */
+  #monitor<T>(activity: Promise<T>, after?: number): Promise<T> {
+    return checkDuring(activity,
+      (signal) => Promise.all([this.#checkQuorum(), this.#countBacklog(signal, after)]));
+  }
+
+  async #checkQuorum(): Promise<void> {
+    const { addresses } = this.#transport;
+    const hasQuorum = (await addresses.check(addresses.preferred))?.quorum === true;
+    this.#hasRegainedQuorum ||= hasQuorum && this.#lacksQuorum;
+    this.#lacksQuorum = !hasQuorum;
+    this.#changed.notify();
   }
 
   async #countBacklog(signal: Signal, after = this.#progress.position): Promise<void> {
@@ -260,6 +272,7 @@ export class IndexFeed implements AsyncDisposable {
   }
 
   async #step(): Promise<void> {
+    this.#hasRegainedQuorum = false;
     if (this.#mustAsk) {
       const stored = await this.#storedPosition();
       const resumed = (this.#position ?? 0) < 0 ? -stored - 1 : stored; // A replay continues.
@@ -290,7 +303,7 @@ export class IndexFeed implements AsyncDisposable {
       behind = Math.max(behind, this.#progress.behind - items.length);
     }
     [this.#position, this.#isVerified, this.#wasRebuilt] = [after, true, false];
-    this.#history = step.history;
+    [this.#history, this.#lacksQuorum] = [step.history, false];
     const state = behind > 0 ? "catching_up" : "current";
     // A replay may have negative positions.
     this.#show({ state, position: Math.max(after, -after - 1), behind, error: null });
@@ -321,7 +334,7 @@ export class IndexFeed implements AsyncDisposable {
     try {
       const handler = { source: { journal: this.#journal }, stop: this.#stop };
       const call = this.#transport.handlers.run(handler, method);
-      return await checkDuring(call, (signal) => this.#countBacklog(signal, after));
+      return await this.#monitor(call, after);
     } catch (cause) {
       this.#mustAsk = true;
       throw failure(`the index's method ${name} failed: ${messageOf(cause)}`, cause);

@@ -36,7 +36,7 @@ type JournalLine =
   | { type: "beat"; after?: number }
   | ({ type: "gap" } & Gap);
 
-/** The last id of the gap that a worker has thrown as `retention_gap`, by "JOURNAL/CONSUMER". */
+/** The last id of a reported gap that the cursor may not have passed yet, by "JOURNAL/CONSUMER". */
 const reportedGaps = new Watermarks();
 
 /** Stops the reader with the error. Its work stays unprocessed, and is not reported as failed. */
@@ -168,7 +168,7 @@ export class Journal<In = string | NewJournalEntry, Out = unknown> extends Named
     }
     const query = { consumer, limit, client: identity.clientId };
     const headers = { "Coterie-Gaps": "acknowledge" };
-    const handleGap = this.#gapHandler(consumer, options.onGap);
+    const { handleGap, forgetGap } = this.#gapHandling(consumer, options.onGap);
     const consume = inCurrentContext((entries: JournalEntry[], context: BatchContext) =>
       handler(this.#decodeFor(worker, entries), context));
     const trade: BatchTrade = {
@@ -180,6 +180,7 @@ export class Journal<In = string | NewJournalEntry, Out = unknown> extends Named
           result.upto = await handleGap(work, worker);
           return;
         }
+        forgetGap(); // A batch shows that the cursor has passed the gap.
         const { entries } = work;
         const ids = new Set(entries.map((entry) => entry.id));
         const doneUpTo = (id: number): void => {
@@ -298,33 +299,40 @@ export class Journal<In = string | NewJournalEntry, Out = unknown> extends Named
   }
 
   /**
-   * Returns the function that handles the gaps of one call of `process`. That function returns an
-   * id if the cursor may pass the gap only up to there. It throws after it has stopped the worker.
+   * Returns the functions that track the gaps of one call of `process`. `handleGap` returns an id
+   * if the cursor may pass the gap only up to there. It throws after it has stopped the worker.
    */
-  #gapHandler(
-    consumer: string,
-    onGap: ProcessOptions["onGap"],
-  ): (gap: Gap & { isPassed?: true }, worker: Worker) => Promise<number | undefined> {
+  #gapHandling(consumer: string, onGap: ProcessOptions["onGap"]): {
+    handleGap: (gap: Gap & { isPassed?: true }, worker: Worker) => Promise<number | undefined>;
+    forgetGap: () => void;
+  } {
     const [transport, key] = [this.transport, `${this.name}/${consumer}`];
-    // Calling `process` acknowledges only the gap that was reported before that call.
-    let acknowledged = reportedGaps.raise(transport, key);
-    return inCurrentContext(async ({ first, last, isPassed }, worker) => {
-      const upto = Math.min(acknowledged, last);
-      acknowledged = 0;
+    // This call passes only a gap that was reported before it, or for which its `onGap` returned.
+    let handled = reportedGaps.raise(transport, key);
+    const forgetGap = (): void => {
+      handled = 0;
       reportedGaps.forget(transport, key);
-      if (upto >= first && !isPassed) return upto;
-      if (!onGap) {
+    };
+    return {
+      forgetGap,
+      handleGap: inCurrentContext(async ({ first, last, isPassed }, worker) => {
+        if (handled >= first && !isPassed) return Math.min(handled, last);
+        forgetGap();
+        if (!onGap) {
+          reportedGaps.raise(transport, key, last);
+          stopWith(worker, new CoterieError("retention_gap", `journal entries ${first} to ` +
+            `${last} may have been deleted unprocessed: handle this in onGap`));
+        }
+        try {
+          await onGap({ first, last });
+        } catch (error) {
+          stopWith(worker, error);
+        }
+        handled = last;
         reportedGaps.raise(transport, key, last);
-        stopWith(worker, new CoterieError("retention_gap", `journal entries ${first} to ${last} ` +
-          "may have been deleted unprocessed: handle this in onGap"));
-      }
-      try {
-        await onGap({ first, last });
         return undefined;
-      } catch (error) {
-        return stopWith(worker, error);
-      }
-    });
+      }),
+    };
   }
 
   #patch(change: object, options: CallOptions): Promise<unknown> {
