@@ -140,3 +140,33 @@ async def test_a_new_loop_continues_after_the_gap_at_which_the_last_one_was_left
         assert isinstance(item, coterie.Gap)
         async with client.journal(name).process("c") as worker:
             assert [entry.id for entry in (await worker.take(PATIENCE)).entries] == [kept]
+
+
+@pytest.mark.parametrize("reader", ["take", "same task", "another task"])
+async def test_a_gap_that_a_loop_has_left_goes_only_to_a_waiting_loop_of_another_task(
+        nodes, cluster: coterie.Cluster, name: str, reader: str) -> None:
+    async def first_item() -> object:
+        async for item in worker:
+            return item
+
+    journal = cluster.journal(name)
+    async with nodes.connect_async(instance="named", session_ttl=15) as client:
+        await client.journal(name).append("skipped")
+        await client.journal(name).reset("c")
+        journal.append("lost")
+        journal.set_retention(1)
+        await asyncio.to_thread(eventually, lambda: not journal.read().entries)
+        journal.set_retention(3600)
+        kept = journal.append("kept")
+        async with client.journal(name).process("c") as worker:
+            async for gap in worker:
+                if reader == "another task":
+                    waiting = asyncio.ensure_future(first_item())
+                    await asyncio.sleep(0)
+                break
+            if reader == "another task":
+                assert await waiting == gap
+            batch = await (first_item() if reader == "same task"
+                           else asyncio.wait_for(worker.take(), PATIENCE))
+            async with batch:
+                assert [entry.id for entry in batch.entries] == [kept]

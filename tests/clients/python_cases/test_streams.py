@@ -5,6 +5,7 @@ import socket
 import time
 import traceback
 
+import pytest
 from pytest import raises
 
 import coterie
@@ -105,6 +106,27 @@ def test_a_watch_of_a_cache_reports_interruptions_and_is_not_read_ahead(node):
     with raises(socket.timeout):
         for _ in range(2000):
             stream.say({"type": "invalidated", "key": "k" * 20_000})
+
+
+@pytest.mark.parametrize("continues", [True, False])
+def test_a_loop_does_not_pass_the_gap_of_another_thread(node: MockNode, continues: bool) -> None:
+    worker, stream = open_stream(
+        node, "POST work/journals", lambda: node.cluster.journal("j").process("c"),
+        {"type": "ready", "ticket": "w.0"}, {"type": "gap", "ticket": "w.1", "first": 3, "last": 5})
+    first, second = iter(worker.__enter__()), iter(worker)
+    assert next(first) == coterie.Gap(3, 5)
+    waiters = len(worker._feed._bell._waiters)
+    waiting = beside(next, second, None)
+    eventually(lambda: len(worker._feed._bell._waiters) > waiters)
+    assert not worker._feed._shifts[0].out["w.1"].is_settled
+    if continues:
+        beside(next, first, None)  # A loop may move to another thread of a pool.
+    else:
+        first.close()
+        assert waiting.result(PATIENCE) == coterie.Gap(3, 5)
+        beside(next, second, None)
+    assert node.next("POST results").respond().json["upto"] == 5
+    stream.drop()
 
 
 def test_a_cursor_passes_a_gap_only_when_the_application_asks_for_the_next_item(node):

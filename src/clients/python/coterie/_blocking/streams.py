@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import threading
 from typing import TYPE_CHECKING, Any, Callable, Generic, Iterator, TypeVar
 
 from .. import aio
@@ -57,14 +58,19 @@ class Watch(Generic[T]):
         self._thread.end(self._feed.close)
 
     def __iter__(self) -> Iterator[T]:
+        reader = threading.current_thread()
+        take = functools.partial(self._feed.take_in_loop, reader)
         try:
-            while (item := self.take()) is not None:
-                yield item
+            while (item := self._thread.run(take, undo=self._put_back)) is not None:
+                yield self._dress(item)
         except Closed:
             if self._thread.is_inherited():
                 raise
         finally:
-            if not self._is_kept:
+            if self._is_kept:
+                with contextlib.suppress(Closed):
+                    self._thread.soon(lambda: self._feed.leave_loop(reader))
+            else:
                 self.close()
 
     def __enter__(self: S) -> S:

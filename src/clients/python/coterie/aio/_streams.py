@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from typing import Any, AsyncIterator, Callable, Generator, Generic, TypeVar
 
 from .._core.common.shapes import in_seconds
@@ -40,14 +41,17 @@ class Watch(Generic[T]):
         await self._feed.close()
 
     async def __aiter__(self) -> AsyncIterator[T]:
+        reader = asyncio.current_task()
         try:
-            while (item := await self.take()) is not None:
-                yield item
+            while (item := await self._feed.take_in_loop(reader)) is not None:
+                yield self._dress(item)
         except Closed:
             if self._feed.client.is_inherited():
                 raise
         finally:
-            if not self._is_kept:
+            if self._is_kept:
+                self._feed.leave_loop(reader)
+            else:
                 await self.close()
 
     def __await__(self: S) -> Generator[Any, None, S]:

@@ -301,7 +301,8 @@ class CursorFeed(SessionFeed):
     """A journal consumer. `request` is its form for a node's cursor.
 
     A gap is a work item that the application completes by asking for the next item, either of the
-    same worker or of one that it opens afterwards.
+    same worker or of one that it opens afterwards. Loops take turns, so that none completes the gap
+    of another. Calls of `take` do not, because a single reader may make each from another thread.
     """
 
     def __init__(self, client: Client, request: Request) -> None:
@@ -310,6 +311,7 @@ class CursorFeed(SessionFeed):
         self._reported_gaps = client.part(_reported_gaps)
         self._reported = self._reported_gaps.get(self._key)
         self._open_gap: Piece | None = None  # The delivery of `_reported`, until the next read.
+        self._turn: object = None  # The reader whose loop is reading or handling a gap.
 
     async def take(self, timeout: float | None) -> Piece | Gap | None:
         handled, delivery, self._open_gap = self._reported, self._open_gap, None
@@ -325,6 +327,22 @@ class CursorFeed(SessionFeed):
                 _remember(self._reported_gaps, self._key, gap)
                 return item
             self._pass(item, handled)
+
+    async def take_in_loop(self, reader: object) -> Piece | Gap | None:
+        if self._turn not in (None, reader):
+            await self._bell.until(lambda: self._turn is None or self._is_over())
+            if self._open_gap and not self._is_over():  # The other loop has exited at this gap.
+                self.put_back(self._open_gap)
+        self._turn = reader
+        item = await self.take(None)
+        if item is not self._open_gap:
+            self.leave_loop(reader)
+        return item
+
+    def leave_loop(self, reader: object) -> None:
+        if self._turn is reader:
+            self._turn = None
+            self._bell.ring()
 
     def put_back(self, item: Piece | Gap) -> None:
         if isinstance(item, Piece) and item is self._open_gap:

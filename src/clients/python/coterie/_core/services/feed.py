@@ -112,6 +112,13 @@ class Feed(Generic[T]):
         self._bell.ring()
         return self._items.popleft()
 
+    async def take_in_loop(self, reader: object) -> T | None:
+        """Like `take`, but for a `for` loop, which the thread or task `reader` has started."""
+        return await self.take(None)
+
+    def leave_loop(self, reader: object) -> None:
+        """Notes that the reader's loop has exited, although the stream stays open."""
+
     def put_back(self, item: T) -> None:
         """What was taken for somebody who has gone."""
         self._items.appendleft(item)

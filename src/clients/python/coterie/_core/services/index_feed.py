@@ -267,7 +267,8 @@ class IndexLoop:
             try:
                 return (await transport.call(poll, wait, tries=Tries(transport, ATTEMPT_TIME))).json
             except Error:  # The plain read needs no quorum, and reports any other error.
-                await self._client.runtime.pause(MIN_BACKOFF)
+                if monotonic() < self._counted_at + POLL_TIME:
+                    await self._client.runtime.pause(MIN_BACKOFF)
         return await self._client.json(Request("GET", "index-feeds", self._journal, query))
 
 
