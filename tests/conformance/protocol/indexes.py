@@ -57,6 +57,34 @@ def silent_node(node: ScriptedNode) -> None:
     eventually(lambda: feed.index_progress()["state"], equals("current"))
 
 
+@rule("Feed an index", "A feed reads again at once when a poll has timed out", slow=True, timing=True)
+def unanswered_poll(node: ScriptedNode) -> None:
+    node.on(STEP, ok(items=[], after=5, behind=0, history=1), hold)
+    node.connect().index_feed(name="j", limit=10, position=5)
+    node.wait_closed(node.wait(STEP, count=2))
+    closed = time.monotonic()
+    assert node.wait(STEP, count=3).arrived - closed < 0.5
+
+
+def serve_rebuilds(node: ScriptedNode) -> None:
+    """Serves a journal of seven entries. A rebuild covers the first five."""
+    def page(request: Request) -> None:
+        ok(items=[], after=5, behind=7 - int(request.after or 0), next=None, gap=False)(request)
+
+    node.on(STEP, when(lambda request: request.after, hold,
+                       ok(items=[], after=5, behind=0, history=1, rebuild={"position": 5, "oldest": 0, "gap": False})))
+    node.on("GET journals", page)
+
+
+@rule("Feed an index", "During a rebuild, the backlog starts after the rebuild's position")
+def backlog_of_rebuild(node: ScriptedNode) -> None:
+    serve_rebuilds(node)
+    feed = node.connect().index_feed(name="j", limit=10)
+    rebuilding = feed.take()
+    equal(eventually(lambda: feed.index_progress()["behind"]), 2)
+    rebuilding.finish(outcome="done")
+
+
 @rule("Feed an index", "A backoff ends when the node regains a quorum, and only then", slow=True, timing=True)
 def regained_quorum(node: ScriptedNode) -> None:
     def keep_quorum(has_quorum: bool) -> None:
@@ -65,9 +93,7 @@ def regained_quorum(node: ScriptedNode) -> None:
         node.on(STATUS, ok(node="n", cluster="c", ready=has_quorum, quorum=has_quorum, state="active"))
         time.sleep(3)
 
-    node.on(STEP, when(lambda request: request.after, ok(items=[], after=5, behind=0, history=1),
-                       ok(items=[], after=5, behind=0, history=1, rebuild={"position": 5, "oldest": 0, "gap": False})))
-    node.on("GET journals", ok(items=[], after=5, behind=0, next=None, gap=False))
+    serve_rebuilds(node)
     feed = node.connect(on_error=True).index_feed(name="j", limit=10)
     feed.take().finish(outcome="throw", reason="the database is down")
     eventually(lambda: feed.index_progress()["state"], equals("retrying"))
@@ -79,6 +105,16 @@ def regained_quorum(node: ScriptedNode) -> None:
         keep_quorum(True)
         assert not feed.events.empty()
         feed.take().finish(outcome="throw", reason="the index is broken")
+
+    # The quorum returns while a method of the index runs, and that method then fails.
+    feed.rebuild()
+    blocked = feed.take()
+    keep_quorum(False)
+    keep_quorum(True)
+    blocked.finish(outcome="throw", reason="the database was down")
+    keep_quorum(True)
+    assert not feed.events.empty()
+    feed.take().finish(outcome="throw", reason="the index is broken")
 
 
 @rule("Rewind the cursors of a new data directory", "A request that a fallback node refuses returns to the managed node",

@@ -231,22 +231,23 @@ def work_line(number: int) -> dict[str, object]:
     return {"type": "work", "ticket": "w.9", "entries": [journal_entry(number)]}
 
 
-@rule("Journal cursors", "A gap at a node's cursor is acknowledged after its handler has returned, even on a later stream")
+@rule("Journal cursors", "A gap at a node's cursor is handled once and then acknowledged, even on a later stream")
 def acknowledged_gap(node: ScriptedNode) -> None:
     gap = {"type": "gap", "first": 2, "last": 5}
     node.on(CONSUME, stream(READY, gap | {"ticket": "w.1"}))
     worker = node.connect().process(name="j", consumer="c", limit=9, on_gap=True)
     handling = worker.take()
     equal((handling.gap, node.wait(CONSUME).headers.get("coterie-gaps"), node.results()), ([2, 5], "acknowledge", {}))
-    node.on("POST results", when(lambda result: result.json["ticket"] == "w.1", drop, ok()))
-    node.on(CONSUME, stream(READY, gap | {"ticket": "w.2"}))
-    handling.finish(outcome="done")
-    equal(node.wait_result("w.1"), "done")
+    node.on(CONSUME, stream(READY, gap | {"ticket": "w.2"}), stream(READY, gap | {"ticket": "w.3", "last": 7}))
     drop(node.wait(CONSUME))
-    eventually(lambda: "w.2" in node.results() or not worker.events.empty())
-    if "w.2" not in node.results():  # A client may report the gap again.
-        worker.take().finish(outcome="done")
+    handling.finish(outcome="done")
     equal(node.wait_result("w.2"), "done")
+    drop(node.wait(CONSUME, count=2))  # The node loses that result, and its gap grows.
+    equal(node.wait("POST results", lambda result: result.json["ticket"] == "w.3").json["upto"], 5)
+    node.seen(CONSUME)[-1].say(gap | {"ticket": "w.4", "first": 6, "last": 7})
+    handling = worker.take()
+    equal(handling.gap, [6, 7])
+    handling.finish(outcome="done")
 
 
 @rule("Journal cursors", "A gap without a ticket is reported, and has no result")
@@ -258,6 +259,21 @@ def gap_without_ticket(node: ScriptedNode) -> None:
         equal(getattr(item, field), expected)
         item.finish(outcome="done")
     equal((node.wait_result("w.9"), list(node.results())), ("done", ["w.9"]))
+
+
+@rule("Journal cursors", "A gap without a ticket is reported even if its stream has broken")
+def gap_of_broken_stream(node: ScriptedNode) -> None:
+    node.on(CONSUME, stream(READY))
+    worker = node.connect().process(name="j", consumer="c", limit=9, on_gap=True)
+    request = node.seen(CONSUME)[-1]
+    # A single chunk ensures that the client has read the second gap when it reports the first.
+    request.connection.write_chunk(b'{"type":"gap","first":2,"last":5}\n{"type":"gap","first":6,"last":7}\n')
+    first = worker.take()
+    drop(request)
+    first.finish(outcome="done")
+    second = worker.take()
+    equal(second.gap, [6, 7])
+    second.finish(outcome="done")
 
 
 @rule("Wait until entries are visible", "Later reads name the last entry that was visible", timing=True)
