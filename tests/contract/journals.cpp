@@ -298,7 +298,7 @@ TEST_CASE("names of consumers are checked, they are counted, and who processes i
     CHECK(refusal(w.ask(0, wire::watch_journal{"orders", bad})) == errc::bad_name);
     CHECK(refusal(w.ask(0, wire::remove_consumer{"orders", bad})) == errc::bad_name);
   }
-  CHECK(refusal(w.ask(0, wire::remove_consumer{"orders", ""})) == errc::bad_name);
+  CHECK(refusal(w.ask(0, wire::remove_consumer{"orders", ""})) == errc::not_found);
   const auto busy = w.begin(0, "busy");
   CHECK(refusal(w.ask(0, wire::remove_consumer{"orders", "busy"})) == errc::unavailable);
   for (int i = 0; i < 999; ++i)

@@ -525,12 +525,12 @@ void bus::chore() {
 std::string bus::why_incomplete(const waiting& w) const {
   if (awaiting_quorum_.contains(w.call))
     return fmt::format("the invalidation continues, but cannot be confirmed: {}", quorum_.why_not_current().message);
-  const auto* seen = members_.find(*w.missing.begin());
+  const auto* gossiped = members_.find(*w.missing.begin());
   const auto* known = replica_ ? replica_->machine().member(*w.missing.begin()) : nullptr;
   return fmt::format("{} members have not confirmed the invalidation yet, among them {}", w.missing.size(),
-                     seen    ? seen->info.name
-                     : known ? known->name
-                             : "?");
+                     gossiped ? gossiped->info.name
+                     : known  ? known->name
+                              : "?");
 }
 
 void bus::run_timers() {
