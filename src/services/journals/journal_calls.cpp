@@ -262,13 +262,19 @@ bool journal_calls::start(const std::string& place, call_id id, const wire::begi
   }
   queues_[place].now = turn{.call = id, .token = ++next_token_, .is_gap = gap.has_value()};
   if (gap) {
-    ctx_.reply(id, wire::journal_gap{next_token_, gap->report.first, gap->report.second}, false);
+    // The range begins after the cursor even if the journal is gone, so that no client takes it for an earlier gap.
+    const auto first_lost = gap->report.first;
+    ctx_.reply(id, wire::journal_gap{next_token_, first_lost, std::max(gap->report.second, first_lost + 1)}, false);
     return true;
   }
-  // From now on, the consumer is told of entries that expire, even if it never completes a batch.
+  // From now on, the consumer is told of entries that expire, even if it never completes a batch. At the limit of
+  // journals, a cursor that is older than its journal would look like one of a journal that was removed.
   if (!cursors_.contains(place)) {
-    const auto* j = journals_in(rep.machine()).find(b.journal);
-    save(place, {0, j != nullptr ? j->total - j->count : rep.machine().globals().removed.last_journal_id}, {});
+    const auto& journals = journals_in(rep.machine());
+    if (const auto* j = journals.find(b.journal))
+      save(place, {0, j->total - j->count}, {});
+    else if (journals.all().size() < rep.machine().max().journals)
+      save(place, {}, {});
   }
   read_entries({.call = id, .journal = b.journal, .place = place, .from = at(place).id + 1, .max = b.max}, rep);
   return true;

@@ -292,6 +292,24 @@ TEST_CASE("a consumer that starts before its journal exists is told of a gap") {
   CHECK(refusal(w.begin(wire::on_gap::fail)) == errc::retention_gap);
 }
 
+TEST_CASE("at the limit of journals, a removed journal is a gap after the cursor, and a new one is none") {
+  engine::options o;
+  o.limits.journals = 1;
+  lag_world w(1, o);
+  const auto seen = w.append();
+  w.reset(0, "mail");
+  w.expire_all();
+  const wire::begin_process early{"next", 100, "mail", wire::on_gap::fail};
+  CHECK(expect<wire::entries>(w.ask(0, early)).list.empty());
+  w.append("next");
+  CHECK(expect<wire::entries>(w.ask(0, early)).list.size() == 1);
+  const auto gap = expect<wire::journal_gap>(w.begin(wire::on_gap::deliver));
+  CHECK(gap.first_lost == seen + 1);
+  CHECK(wire::last_of_gap(gap.first_lost, gap.first_available) == seen + 1);
+  expect<wire::done>(w.ask(0, wire::end_process{"orders", gap.token, seen + 1, "mail"}));
+  CHECK(expect<wire::entries>(w.begin(wire::on_gap::deliver)).list.empty());
+}
+
 TEST_CASE("an append under a known key fails if it has another number of entries") {
   lag_world w(1);
   const auto append = [&](std::size_t count) {

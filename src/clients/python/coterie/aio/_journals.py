@@ -110,8 +110,8 @@ class Journal(NamedService):
         The worker yields a Gap if entries were deleted before they were processed. The position
         passes that gap when you ask for the next item, either of this worker or of a later one of
         the same client. If the process exits or the client closes first, the gap is reported again.
-        If several loops share the worker, only the one that received the gap passes it, whereas a
-        direct call of `take` always does.
+        If several loops share the worker, the others wait while one has a gap. A direct call of
+        `take` does not wait, and passes the gap.
 
         A named instance has its own replicated position, so every instance processes every entry,
         through any node. If it has several workers for one consumer, all but one stand by.
