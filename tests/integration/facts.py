@@ -48,6 +48,8 @@ def look(c, fact, name):
     if "text" in fact:
         return out == fact["answer"], out
     now = json.loads(out)
+    if words[:2] == ["journal", "consumers"]:  # This is the upgrade step for a script that wants one node's consumers.
+        now = [row for row in now if row.get("node", name) == name and row["name"] != "-"]
     return alike(now, fact["answer"]) if fact.get("shape") else same(now, fact["answer"], fact.get("among", False)), now
 
 

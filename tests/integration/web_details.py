@@ -131,6 +131,7 @@ def bulk_actions(ui, api):
     ui.shows("a bulk cancel asks", "dialog", "Cancel 1 500 entries")
     add(api, "later", [{"message": "newer", "delay_ms": 3_600_000}])
     ui.confirm("later")
+    ui.shows("a bulk cancel covers every page", "#done", "1 500 entries of later cancelled")
     ui.shows("it leaves other states and newer entries alone", ".tabs", "Ready 1 500 Blocked 0 Delayed 1")
     ui.click("Delete queue")
     ui.shows("deleting a queue states its size", "dialog", "its 1 501 entries")

@@ -46,12 +46,20 @@ def silent_node(node: ScriptedNode) -> None:
     def after_wait(request: Request) -> None:
         threading.Timer(int(request.wait_ms or 0) / 1000, empty, [request]).start()
 
+    def answer_two_polls(request: Request) -> None:
+        """A client that was slow to start may read once more without waiting, which is no poll."""
+        if request.wait_ms:
+            polls.append(request)
+        (hold if len(polls) > 2 else after_wait)(request)
+
+    polls: list[Request] = []
     empty = ok(items=[], after=5, behind=0, history=1)
-    node.on(STEP, empty, after_wait, after_wait, hold)
+    node.on(STEP, answer_two_polls)
     feed = node.connect().index_feed(name="j", limit=10, position=5)
     eventually(lambda: feed.index_progress()["state"], equals("current"))
     eventually(lambda: feed.index_progress()["state"] != "current", closely=True)
-    first, _, _, unanswered = node.seen(STEP)[:4]
+    first, _, unanswered = polls[:3]
+    assert node.seen(STEP).index(unanswered) <= 4
     assert unanswered.arrived - first.arrived > 9.5 and 4.5 < time.monotonic() - unanswered.arrived < 7
     node.on(STEP, when(lambda request: request.wait_ms, after_wait, empty))
     eventually(lambda: feed.index_progress()["state"], equals("current"))
