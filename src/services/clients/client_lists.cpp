@@ -50,10 +50,10 @@ wire::client_list page_of_clients(const wire::list_clients& wanted, const machin
 }
 
 wire::cursor_position cursor_at(std::optional<std::uint64_t> stored, std::string_view name, const machine::machine& m) {
-  const auto journal = journals_in(m).all().find(name);
-  if (journal == journals_in(m).all().end()) return {stored.value_or(0), 0};
-  const auto position = stored.value_or(journal->second.trimmed);
-  return {position, journal->second.trimmed_for(position)};
+  const auto* journal = journals_in(m).find(name);
+  if (journal == nullptr) return {stored.value_or(0), 0};
+  const auto position = stored.value_or(journal->trimmed);
+  return {position, journal->trimmed_for(position)};
 }
 
 void client_lists::list(call_id id, const wire::list_clients& wanted, const machine::machine& m) {

@@ -37,7 +37,7 @@ def resend_of(request: Request, seen_index: int) -> Request:
     """Returns a write that takes effect only if the cluster can rule out that `request` has.
 
     `seen_index` dates from before `request` was sent. The key now outlives the session, so a queue
-    must keep it for late attempts. A journal finds an automatic key only among its automatic keys.
+    must keep it for late attempts. A journal must still count it apart from the application's.
     """
     first = seen_index if request.resent_after is None else request.resent_after
     is_append = request.route in ("journals", "journal-batches")
