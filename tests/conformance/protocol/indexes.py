@@ -44,23 +44,37 @@ def error_in_replay(node: ScriptedNode) -> None:
 @rule("Feed an index", "An idle feed is current for one poll in five seconds, but not while its node is silent", slow=True, timing=True)
 def silent_node(node: ScriptedNode) -> None:
     def after_wait(request: Request) -> None:
-        threading.Timer(int(request.wait_ms or 0) / 1000, empty, [request]).start()
+        threading.Timer(int(request.wait_ms or 0) / 1000, respond, [request]).start()
+
+    def respond(request: Request) -> None:
+        responses.append(time.monotonic())
+        empty(request)
 
     def answer_two_polls(request: Request) -> None:
         """A client that was slow to start may read once more without waiting, which is no poll."""
         if request.wait_ms:
-            polls.append(request)
+            polls.append((request, responses[-1]))
         (hold if len(polls) > 2 else after_wait)(request)
 
-    polls: list[Request] = []
+    def is_outdated_by_third_poll() -> bool:
+        """On a busy machine, an answered poll can end late too. Each poll proves that the feed has the response before it."""
+        sent = polls[:3]
+        if not sent or feed.index_progress()["state"] == "current":
+            return False
+        silence = time.monotonic() - sent[-1][1]
+        assert 5 <= silence < 8, silence
+        return len(sent) == 3
+
+    polls: list[tuple[Request, float]] = []
+    responses: list[float] = []
     empty = ok(items=[], after=5, behind=0, history=1)
     node.on(STEP, answer_two_polls)
     feed = node.connect().index_feed(name="j", limit=10, position=5)
     eventually(lambda: feed.index_progress()["state"], equals("current"))
-    eventually(lambda: feed.index_progress()["state"] != "current", closely=True)
-    first, _, unanswered = polls[:3]
+    eventually(is_outdated_by_third_poll, closely=True)
+    (_, began), _, (unanswered, ended) = polls[:3]
     assert node.seen(STEP).index(unanswered) <= 4
-    assert unanswered.arrived - first.arrived > 9.5 and 4.5 < time.monotonic() - unanswered.arrived < 7
+    assert ended - began > 9.5, ended - began
     node.on(STEP, when(lambda request: request.wait_ms, after_wait, empty))
     eventually(lambda: feed.index_progress()["state"], equals("current"))
 
