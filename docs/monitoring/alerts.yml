@@ -69,12 +69,19 @@ groups:
           summary: "Cluster {{ $labels.cluster }} has the critical condition {{ $labels.code }}{{ with $labels.subject }}: {{ $labels.subject_type }} {{ . }}{{ end }}"
           description: "Run `coterie status` on each node to see the details and the remedy."
       - alert: CoterieCondition
-        expr: coterie:condition{severity="warning"}
+        expr: coterie:condition{severity="warning", code!="only_copy"}
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Cluster {{ $labels.cluster }} has the condition {{ $labels.code }}{{ with $labels.subject }}: {{ $labels.subject_type }} {{ . }}{{ end }}"
           description: "Run `coterie status` to see the details and the remedy."
+      - alert: CoterieOnlyCopy
+        expr: min by (cluster) ((coterie_only_copy_since_timestamp_seconds > 0) * on (instance) group_left (cluster) coterie_node_info)
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "One disk has had the only copy of new writes to cluster {{ $labels.cluster }} since {{ $value | humanizeTimestamp }}"
+          description: "If the voter's disk fails, those writes are lost. Start, reconnect or repair another member, and take a snapshot if that takes long."
       # Each recovery resets the timers of the rules above, so this one counts the recoveries.
       - alert: CoterieRecurringCondition
         expr: max without (severity) (resets(coterie:recent_condition[30m])) >= 3

@@ -34,6 +34,7 @@ struct origin {
   log_index index;
   term_number term;
   std::string warning;
+  std::vector<node_id> voters;
 };
 
 /// Adds what the operator has to check, because the saved state cannot know what happened later.
@@ -105,7 +106,8 @@ class building {
     c.set_origin(from.id);
     c.self = node_id{runtime::random_word(), runtime::random_word() | 1};
     c.name = options_.name;
-    c.at = at_;
+    c.at = runtime::as_registered(at_, c.name, m);
+    c.old_voters = from.voters;
     c.index = from.index;
     c.term = from.term;
     c.now = runtime::read_clocks().wall;
@@ -190,7 +192,7 @@ result<restored> from_snapshot(const std::filesystem::path& file, const new_home
   if (in.peek() != std::ifstream::traits_type::eof())
     return fail(errc::bad_argument,
                 fmt::format("{} has extra data after the end of the snapshot: use another copy", file.string()));
-  return home->commit({first.cluster, first.id, first.index, first.term, {}}, home->memory());
+  return home->commit({first.cluster, first.id, first.index, first.term, {}, first.voters}, home->memory());
 }
 
 // ---- from the home of a node that is stopped -----------------------------------------------------------------------
@@ -294,7 +296,10 @@ result<restored> from_home_once(const std::filesystem::path& old, const new_home
   const auto last = r.log.last();
   const auto term = r.log.entries.empty() ? r.log.snapshot.term : r.log.entries.back().term;
   const auto warning = fmt::format("{}", fmt::join(*warnings, "; "));
-  auto made = home->commit({r.acceptor.committed->cluster, r.acceptor.id, last, term, warning}, std::move(m));
+  auto voters = r.log.snapshot.conf.voters;
+  for (const auto& e : r.log.entries)
+    if (e.kind == raft::entry_kind::configuration) voters = e.conf.voters;
+  auto made = home->commit({r.acceptor.committed->cluster, r.acceptor.id, last, term, warning, voters}, std::move(m));
   if (made && how.before) made->index = *how.before - 1;
   return made;
 }

@@ -57,7 +57,8 @@ struct context {
 
   end_wanted end = end_wanted::none;
   bool low_disk = false;         ///< As the leader, this node refuses new data.
-  bool is_data_deleted = false;  ///< The node takes no part in consensus, and renews no session.
+  bool is_data_deleted = false;  ///< Files of the open store were deleted.
+  bool is_replaced = false;      ///< Another cluster has replaced this one (members/replacement.hpp).
   bool failed = false;           ///< nothing is promised any more: the disk failed, or the identity is over
   bool over = false;             ///< and nothing is done any more
 
@@ -73,6 +74,8 @@ struct context {
   instant had_quorum{};
   instant resumed = instant::min();  ///< The end of this process's last pause.
 
+  /// Returns true if the node takes no part in consensus, and renews no session.
+  bool abstains() const { return is_data_deleted || is_replaced; }
   /// Calls `f` with `working_on` set. If `f` does not return, `working_on` stays set for the driver.
   template <class F>
   void work_on(const current_work& what, F&& f) {

@@ -47,7 +47,7 @@ swim::member_info self_info(const options& o, node_id id) {
           .at = o.advertise,
           .version = o.version,
           .protocol_min = first_level,
-          .protocol_max = o.level,
+          .protocol_max = o.hold_level && !o.gossip_only ? base_level : o.level,  // levels::on_level() corrects it.
           .tags = o.tags};
 }
 

@@ -26,6 +26,7 @@
 #include "kernel/members/member_waits.hpp"
 #include "kernel/members/names.hpp"
 #include "kernel/members/other_clusters.hpp"
+#include "kernel/members/replacement.hpp"
 #include "kernel/members/session.hpp"
 #include "kernel/members/upgrade_guard.hpp"
 #include "kernel/members/zone_watch.hpp"
@@ -109,8 +110,9 @@ struct kernel {
   coterie::engine::departures departures{ctx, links, members, replica};
   event_feed events{ctx};
   coterie::engine::clones clones{ctx, links, members, replica};
+  coterie::engine::replacement replacement{ctx, disk, members, replica, initial.replacement};
   coterie::engine::hellos hellos{
-      ctx, {links, members, genesis, replica, levels, upgrade_guard, crossing, other_clusters, clones}};
+      ctx, {links, members, genesis, replica, levels, upgrade_guard, crossing, other_clusters, replacement, clones}};
   coterie::engine::session session{ctx};
   coterie::engine::link_checks link_checks{ctx, links, members, replica};
   std::unique_ptr<leader_parts> leader;
@@ -125,8 +127,8 @@ struct kernel {
 };
 COTERIE_COMPONENTS(kernel, opt, initial, ctx, links, members, genesis, distances, disk, disk_watch, crossing,
                    other_clusters, replica, healer, outbox, relay, relay_up, tree, reads, quorum, forwards, pace, names,
-                   levels, upgrade_guard, departures, events, clones, hellos, session, link_checks, leader, leadership,
-                   member_waits, zones, health, submissions, early)
+                   levels, upgrade_guard, departures, events, clones, replacement, hellos, session, link_checks, leader,
+                   leadership, member_waits, zones, health, submissions, early)
 
 /// Returns the command with the header of the caller's client session, if it has one.
 inline machine::command_body for_caller(const admitted_call& c, machine::command_body body) {

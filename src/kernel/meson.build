@@ -51,6 +51,7 @@ sources = files(
   'members/other_clusters.cpp',
   'members/ping_history.cpp',
   'members/plugins.cpp',
+  'members/replacement.cpp',
   'members/session.cpp',
   'members/upgrade_guard.cpp',
   'members/zone_watch.cpp',

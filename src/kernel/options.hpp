@@ -66,6 +66,7 @@ struct options {
   bool start_passive = false;               ///< takes no work until it is activated
   bool rejoin = false;                      ///< gives its cluster up if its seeds are in another one (crossing.hpp)
   std::string gives_up;                     ///< the beginning of that cluster's id, where it has other members
+  bool hold_level = false;                  ///< Keeps an existing cluster at its feature level.
   bool transfer_vote_on_stop = false;       ///< As the only voter, this node transfers its vote before it stops.
   wire::plugin_map plugins;                 ///< the host's plugins
   bool refuse_on_plugin_mismatch = false;   ///< the node is not active beside an active node with different plugins

@@ -9,8 +9,14 @@
 
 namespace coterie::engine {
 
+void node::abstain() {
+  if (ctx.abstains()) replica->core().stand_back(ctx.now.steady + 1min, ctx.now.steady);
+  if (ctx.is_replaced) session.abandon(false);
+}
+
 bool node::settle_log() {
   if (!replica) return false;
+  abstain();
   bool busy = false;
   while (replica->settle() || comparisons.take_marker()) busy = true;
   if (!replica->beyond().empty()) return ctx.halt(node_end::failed, replica->beyond()), false;
@@ -145,7 +151,7 @@ void node::on_read_state(const raft::read_state& r) {
 // it.
 bool node::lets_session_expire() {
   constexpr duration longest_hang = 40s;
-  if (ctx.is_data_deleted) return true;
+  if (ctx.abstains()) return true;
   const bool has_hung = disk_watch.is_hung() && disk.write_lag() >= longest_hang;
   if (!has_hung && replica->stuck_for() < longest_hang) return false;
   if (!session.epoch()) return true;

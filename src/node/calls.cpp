@@ -106,7 +106,12 @@ void node::on_cluster_call(const admitted_call& c, const wire::request& request)
                  if (replica) replica->save_state();
                  levels.hold(id, x.hold);
                },
+               [&](const wire::resume_cluster& x) {
+                 if (replacement.resume(id, x.id)) other_clusters.put_up_with_them();
+               },
                [&](const wire::activate_node&) {
+                 if (const auto stop = replacement.condition())
+                   return ctx.refuse(id, errc::unavailable, message_of(*stop));
                  other_clusters.put_up_with_them();
                  activity.activate(id, deadline);
                },

@@ -69,6 +69,7 @@ void cluster_health::watch() {
 
 void cluster_health::chore() {
   if (k_.opt.gossip_only) has_reached_seed_ = has_reached_seed();
+  only_copy_.watch(only_copy_.is_possible() ? laggards() : std::map<node_id, observation>());
 }
 
 bool cluster_health::has_reached_seed() const {
@@ -121,6 +122,7 @@ void cluster_health::add_to(wire::status_info& s) const {
         status_may_fail(k_.leader->monitor.replicas(all), spare_voters_reported_by(k_.replica->leader(), k_.members));
   if (k_.replica && !has_quorum())
     s.without_quorum_ms = static_cast<std::uint64_t>((k_.ctx.now.steady - k_.ctx.had_quorum) / 1ms);
+  s.only_copy_since = only_copy_.since().value_or(wall_time());
   auto& other_plugins = s.counters["setup.other_components"];
   auto& other_homes = s.counters["setup.other_shared_home"];
   for (auto& c : all) {
@@ -163,6 +165,7 @@ wire::conditions cluster_health::of_members() const {
   if (k_.replica) {
     add_quorum(all);
     add_sole_voter(all);
+    only_copy_.add_condition(all);
     add_findings_of_leader(all);
     add_no_active_node(all);
     comparisons_.add_condition(all);
@@ -199,7 +202,7 @@ name_list cluster_health::replaced_voters() const {
 }
 
 void cluster_health::add_quorum(wire::conditions& all) const {
-  if (has_quorum() || k_.ctx.is_data_deleted) return;
+  if (has_quorum() || k_.ctx.abstains()) return;
   const auto& voters = k_.replica->core().conf().voters;
   const auto lives = [&](node_id id) { return id == k_.ctx.self || k_.members.lives(id); };
   const bool has_live_majority = 2 * std::ranges::count_if(voters, lives) > std::ssize(voters);
@@ -244,13 +247,15 @@ bool cluster_health::add_sole_voter_down(wire::conditions& all) const {
                                     : "{} is down or cut off, and was the only voter when this node last had contact";
   const auto& directory = k_.opt.data_directory;
   const auto recovered = directory.substr(0, directory.find_last_not_of('/') + 1) + "-recovered";
-  add_for(std::move(down), all, "sole_voter_down", summary,
-          fmt::format("start or reconnect {0}, which loses nothing. If that is impossible, make sure that all other "
-                      "nodes are off, stop this node, and run `{1}` as its user, who must be able to create or write "
-                      "the new directory. This loses all writes that {0} acknowledged after entry {2}, the last one "
-                      "that this node received. {0} and all other nodes must then stay off until they have an empty "
-                      "data directory and this node as their seed, or they would run a second cluster",
-                      names, recover_command(k_.opt, recovered), k_.replica->core().last_index()));
+  add_for(
+      std::move(down), all, "sole_voter_down", summary,
+      fmt::format("start or reconnect {0}, which loses nothing. If that is impossible, make sure that all other "
+                  "nodes are off, stop this node, and run `{1}` as its user, who must be able to create or write "
+                  "the new directory. This loses all writes that {0} acknowledged after entry {2}, the last one "
+                  "that this node received. Then start {0} and all other nodes with an empty "
+                  "data directory and this node as their seed. With their old data, they would run a second cluster "
+                  "until they reach this node",
+                  names, recover_command(k_.opt, recovered), k_.replica->core().last_index()));
   return true;
 }
 

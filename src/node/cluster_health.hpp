@@ -11,6 +11,7 @@
 #include "node/activities.hpp"
 #include "node/comparisons.hpp"
 #include "node/journal_lags.hpp"
+#include "node/only_copy.hpp"
 #include "node/own_conditions.hpp"
 #include "services/clients/passive_applications.hpp"
 #include "services/jobs/local_jobs.hpp"
@@ -68,6 +69,7 @@ class cluster_health {
   const local_jobs& local_jobs_;
   const journal_lags& lags_;
   passive_applications applications_;
+  only_copy only_copy_{k_};
   instant started_ = k_.ctx.now.steady;  // The wait for the cluster to form does not count.
   bool has_reached_seed_ = false;        // A seed name may later resolve to other addresses.
   std::map<node_id, instant> stopped_;   // The members that have announced their shutdown, and when.

@@ -18,6 +18,7 @@ sources = files(
   'lost_locks.cpp',
   'member_feed.cpp',
   'new_cluster.cpp',
+  'only_copy.cpp',
   'overview.cpp',
   'own_conditions.cpp',
   'peers.cpp',

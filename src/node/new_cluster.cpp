@@ -29,6 +29,19 @@ constexpr distance_ahead entries{1ull << 32, 16};
 constexpr distance_ahead ids{1ull << 40, 1'000};
 constexpr std::chrono::milliseconds longest = std::chrono::hours(24 * 365 * 10);  // a clock may be wrong
 
+/// Returns no address unless the new cluster takes the place of a member, which would stop the old one.
+std::vector<address> voters_to_check(const new_cluster& c, const machine::machine& state) {
+  std::vector<address> voters;
+  bool takes_place = false;
+  for (const auto& [id, m] : state.members()) {
+    if (m.removed) continue;
+    const bool is_replaced = m.name == c.name && m.at == c.at;
+    takes_place = takes_place || is_replaced;
+    if (c.old_voters.empty() ? !is_replaced : std::ranges::count(c.old_voters, id) > 0) voters.push_back(m.at);
+  }
+  return takes_place ? voters : std::vector<address>();
+}
+
 }  // namespace
 
 bool concerns_first_node(const machine::record& r) {
@@ -70,6 +83,7 @@ disk::batch first_node(const new_cluster& c, const machine::machine& state) {
   const auto keep = [&](const machine::record& r) {
     b.push_back(put(space::state, machine::key_of(r), wire::encode(r)));
   };
+  if (const auto voters = voters_to_check(c, state); !voters.empty()) b.push_back(keep_old_voters(voters));
   ++globals.view;
   globals.level = newest_level;
   globals.keys_tracked_since = base.index;

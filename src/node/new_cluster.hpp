@@ -23,7 +23,8 @@ struct new_cluster {
   address at;
   log_index index;  ///< the state is the one after this entry
   term_number term;
-  wall_time now;  ///< by the machine that makes it
+  wall_time now;                      ///< by the machine that makes it
+  std::vector<node_id> old_voters{};  ///< If it is empty, all other members of the old cluster count as voters.
   planted_bug bug = planted_bug::none;
 
   /// Records whose state this is, so that both clusters can report it if they meet.

@@ -93,6 +93,7 @@ struct node : kernel, service_list, node_parts {
 
   // ---- applied.cpp: what follows from the log ----
   bool settle_log();
+  void abstain();
   void on_new_leader();
   void on_applied(applied_command&);
   void on_happening(const machine::happening&);

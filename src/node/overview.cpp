@@ -138,7 +138,7 @@ void overview::on_happening(const machine::happening& h) {
   }
 }
 
-// What runs now first, then what is due next. Parameters are for runners, not for onlookers.
+// What runs now first, then what is due next. Parameters can be large, so the overview omits them.
 void overview::add_jobs(wire::services_info& out, const machine::machine& m) const {
   out.jobs = jobs_in(m).all().size();
   for (const auto* j : jobs_in(m).soonest(max_shown)) {

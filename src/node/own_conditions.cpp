@@ -33,6 +33,8 @@ wire::conditions own_conditions::list() const {
   add_gossip(all);
   add_settings(all);
   k_.other_clusters.add_conditions(all);
+  if (auto replaced = k_.replacement.condition()) all.push_back(std::move(*replaced));
+  k_.levels.add_condition(all);
   cursors_.add_conditions(all);
   lags_.add_own_conditions(all);
   if (k_.ctx.held_back) all.push_back(*k_.ctx.held_back);
@@ -68,7 +70,7 @@ void own_conditions::add_storage(wire::conditions& all) const {
 
 void own_conditions::add_connectivity(wire::conditions& all) const {
   const bool is_blocked =
-      k_.replica && !k_.ctx.is_data_deleted && !can_commit() && was_unable_.count() > tolerated_seconds_unable;
+      k_.replica && !k_.ctx.abstains() && !can_commit() && was_unable_.count() > tolerated_seconds_unable;
   if (const auto obstacle = k_.leader->joining.obstacle(); is_blocked && !obstacle.empty())
     all.push_back(wire::make_condition("forming", "the node is waiting to join: " + obstacle,
                                        "it joins by itself once that has changed"));

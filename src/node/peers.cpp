@@ -88,7 +88,7 @@ void node::on_peer(node_id from, wire::peer_message what) {
 }
 
 void node::on_kernel_message(node_id from, wire::peer_message& what) {
-  auto* log = replica && !ctx.is_data_deleted ? &*replica : nullptr;
+  auto* log = replica && !ctx.abstains() ? &*replica : nullptr;
   visit_in(wire::kernel_messages(), what,
            overloaded{
                [](const swim::hello&) {},       // on_frame
@@ -224,6 +224,7 @@ void node::begin_log(recovered_state& r) {
     if (!links.up(id)) links.learn(id, member.at);
   }
   if (others) replica->core().wait_for_others();
+  abstain();
   const auto level = replica->machine().globals().level;
   if (level > opt.level)
     return ctx.halt(node_end::failed,

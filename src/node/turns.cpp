@@ -178,7 +178,6 @@ void node::retry() {
 void node::chores() {
   dial_members();
   if (replica) {
-    if (ctx.is_data_deleted) replica->core().stand_back(ctx.now.steady + 1min, ctx.now.steady);
     other_clusters.look(replica->machine().members().size() <= 1);
     pace.look(*replica, members, disk.recent_syncs().slow(ctx.now.steady));
     pace.look_at_leader(*replica, members, distances);

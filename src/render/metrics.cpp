@@ -235,6 +235,9 @@ std::string metrics(const wire::status_info& s, const wire::member_list& all, co
   f.gauge("voters_in_contact", "Number of voters that this node is in contact with", number(s.quorum_alive));
   if (s.may_fail)
     f.gauge("may_fail", "Number of additional voters that can fail without loss of quorum", number(*s.may_fail));
+  f.gauge("only_copy_since_timestamp_seconds",
+          "Unix time since which the sole voter's disk has had the only copy of new writes, or 0 if it has not",
+          std::chrono::duration<double>(s.only_copy_since.time_since_epoch()).count());
   f.gauge("term", "Current Raft term", number(s.term));
   f.gauge("commit_index", "Highest Raft log index that this node knows to be committed", number(s.commit));
   f.gauge("applied_index", "Highest Raft log index that this node has applied", number(s.applied));

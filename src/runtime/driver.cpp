@@ -35,6 +35,7 @@
 #include "runtime/fatal_exception.hpp"
 #include "runtime/inbox.hpp"
 #include "runtime/periodic_checks.hpp"
+#include "runtime/rejoining.hpp"
 #include "runtime/run_marker.hpp"
 #include "runtime/start.hpp"
 #include "runtime/store_thread.hpp"
@@ -70,6 +71,8 @@ struct driver::impl {
 
   result<void> start();
   result<void> replay_log();
+  failure with_advice(failure) const;
+  void on_caught_up();
   bool moves();
   void settle(bool moves) {
     if (!std::exchange(has_settled, true)) settled.set_value(moves);
@@ -197,6 +200,7 @@ struct driver::impl {
   std::unique_ptr<zone_thread> zone_reader;   // null where there are no jobs
   std::optional<run_marker> marker;           // empty without a data directory
   std::optional<periodic_checks> checks;
+  std::thread rejoin_cleanup;
   std::thread loop;
 };
 
@@ -213,18 +217,17 @@ result<void> driver::impl::start() {
   }
   const signals_blocked deaf;  // RocksDB starts threads
   own_home.emplace(opt.home);
-  auto home = open_home(opt);
-  if (!home) return tl::unexpected(home.error());
+  const net::transport_options peers{.bind = opt.bind,
+                                     .keys = proof.keys,
+                                     .certificates = proof.certificates,
+                                     .plain_too = opt.accept_unencrypted,
+                                     .seeds = opt.engine.seeds};
+  auto home = open_home(opt, &peers);
+  if (!home) return tl::unexpected(with_advice(home.error()));
   self = home->state.self;
   opt.engine.swim.notary = secure::notary_of(std::exchange(home->state.node_key, {}));
 
-  auto opened = net::transport::open(io,
-                                     {.bind = opt.bind,
-                                      .keys = proof.keys,
-                                      .certificates = proof.certificates,
-                                      .plain_too = opt.accept_unencrypted,
-                                      .seeds = opt.engine.seeds},
-                                     network_handlers());
+  auto opened = net::transport::open(io, peers, network_handlers());
   bound = opened ? (*opened)->bound() : opt.bind;
   if (!opt.engine.advertise) opt.engine.advertise = bound;
   if (opt.engine.advertise.port == 0) opt.engine.advertise.port = bound.port;
@@ -234,6 +237,11 @@ result<void> driver::impl::start() {
     log(log_level::warn,
         "this node is starting after a crash: its process was killed, its machine went down, or its data directory was "
         "copied while it ran");
+  if (const auto previous = home->disk ? pending_rejoin(opt.home) : std::nullopt) {
+    opt.engine.genesis.only_joins = true;
+    log(log_level::warn, fmt::format("this node is rejoining, and keeps its previous data until it has caught up. {}",
+                                     advice_for_full_disk(*previous)));
+  }
   if (!opened) return tl::unexpected(opened.error());
   network = std::move(*opened);
   if (proof.keys) log(log_level::info, in_words(proof));
@@ -298,6 +306,23 @@ result<void> driver::impl::replay_log() try {
   return {};
 } catch (...) {
   return fail(errc::unavailable, fatal_exception{std::current_exception(), node->interrupted_work()}.reason());
+}
+
+/// A rejoining node may lack the room for a new store.
+failure driver::impl::with_advice(failure why) const {
+  std::error_code ec;
+  if (const auto previous = pending_rejoin(opt.home); previous && exists(*previous / "db", ec))
+    why.message += ". " + advice_for_full_disk(*previous);
+  return why;
+}
+
+/// A quorum has admitted the node, and the node has applied the log up to there.
+void driver::impl::on_caught_up() {
+  if (!opt.engine.genesis.only_joins || rejoin_cleanup.joinable()) return;
+  const auto* genesis = node->look().genesis;
+  rejoin_cleanup = start_thread("coterie-rejoin", [this, joined = genesis ? genesis->state().id : cluster_id()] {
+    guarded("a rejoin", [&] { log(log_level::info, complete_rejoin(opt.home, joined)); });
+  });
 }
 
 void driver::impl::mend_doors() {
@@ -383,6 +408,7 @@ driver::impl::~impl() {
     asio::post(io, [this] { stopping = true; });
     loop.join();
   }
+  if (rejoin_cleanup.joinable()) rejoin_cleanup.join();
   checks.reset();
   reloader.stop();
   page->set({});
@@ -588,6 +614,7 @@ void driver::impl::perform(std::vector<engine::action>& todo) {
         phase = a;
         api->on_passive(a.now == wire::node_phase::passive || a.now == wire::node_phase::passivating);
         if (a.now != wire::node_phase::forming) settle(false);
+        if (a.now == wire::node_phase::active || a.now == wire::node_phase::passive) on_caught_up();
         if (phase_moved) guarded("on_phase", [&] { phase_moved(a); });
       },
       [this](log_line& a) { log(a.level, std::move(a.text)); },

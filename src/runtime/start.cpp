@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "base/assert.hpp"
 #include "base/big_endian.hpp"
@@ -16,10 +17,11 @@
 #include "net/endpoint.hpp"
 #include "net/host_names.hpp"
 #include "runtime/credentials.hpp"
+#include "runtime/rejoining.hpp"
+#include "runtime/survey.hpp"
 #include "secure/algorithms.hpp"
 #include "secure/node_key.hpp"
 #include "secure/server_tls.hpp"
-#include "store/directory.hpp"
 #include "swim/genesis.hpp"
 
 namespace coterie::runtime {
@@ -99,29 +101,73 @@ bool leads_here(const address& seed, const driver_options& o) {
       .empty();
 }
 
-/// Moves what the store has to `given-up/ID`, for people to look at or to recover. What tells that it has to be done
-/// goes last, so that the next start finishes what this one began.
-result<void> set_aside(const std::filesystem::path& home, cluster_id id) {
-  namespace fs = std::filesystem;
-  std::error_code ec;
-  auto to = home / "given-up" / id.str();
-  for (int n = 2; fs::exists(to / "db", ec); ++n) to = home / "given-up" / fmt::format("{}.{}", id.str(), n);
-  fs::create_directories(to, ec);
-  if (!ec) fs::permissions(home / "given-up", fs::perms::owner_all, ec);
-  for (const auto* name : store_files)
-    if (!ec && fs::exists(home / name, ec)) fs::rename(home / name, to / name, ec);
-  if (!ec && sync_directory(to) && sync_directory(to.parent_path()) && sync_directory(home)) return {};
-  return fail(errc::unavailable, fmt::format("the data of the abandoned cluster cannot be moved to {} ({}): check that "
-                                             "directory, and start the node again",
-                                             to.string(), ec ? ec.message() : "it cannot be synced"));
+bool seeds_name_others(const driver_options& o) {
+  return std::ranges::any_of(o.engine.seeds, [&](const address& s) { return !leads_here(s, o); });
 }
 
-result<engine::prepared> prepare(const disk::image& image, bool rejoin, bool seeds_name_others = false) {
-  auto p = engine::recover(image, random_word(), random_word(), rejoin, seeds_name_others);
-  if (!p || !p->state.node_key.empty()) return p;
-  while (p->state.node_key.size() < secure::node_key_size) put_big_endian(p->state.node_key, random_word());
-  p->first_write.push_back(engine::keep_node_key(p->state.node_key));
-  return p;
+result<engine::prepared> prepare(const disk::image& image, bool rejoin, bool gives_way = false) {
+  return engine::recover(image, random_word(), random_word(), rejoin, gives_way);
+}
+
+void add_node_key(engine::prepared& p) {
+  if (!p.state.node_key.empty()) return;
+  while (p.state.node_key.size() < secure::node_key_size) put_big_endian(p.state.node_key, random_word());
+  p.first_write.push_back(engine::keep_node_key(p.state.node_key));
+}
+
+std::string recovery_advice(const driver_options& o) {
+  return fmt::format("`coterie cluster recover --from {}` creates a new cluster from the remaining data",
+                     o.home.string());
+}
+
+failure lost_writes(const driver_options& o, const disk::image& image, const std::string& what) {
+  const bool has_peers = o.engine.gossip_only || seeds_name_others(o) || engine::names_other_member(image);
+  return {
+      errc::unavailable,
+      fmt::format("the data in {} has lost writes ({}): {}{}", o.home.string(), what,
+                  has_peers ? "start the node with --rejoin to join as a new node and copy the state from the other "
+                              "nodes; if no other node is left, "
+                            : "no other node has a copy, so restore a snapshot; without one, ",
+                  recovery_advice(o))};
+}
+
+result<void> ask_peers(const driver_options& o, const net::transport_options& network, const engine::prepared& p) {
+  if (p.needs_member) {
+    const auto has_answered = await_member(network, o.engine, *p.leaves);
+    if (!has_answered) return tl::unexpected(has_answered.error());
+    if (*has_answered) return {};
+    return fail(errc::unavailable,
+                fmt::format("this node cannot rejoin, because no member of a cluster named '{}' has answered, so its "
+                            "data is unchanged: check the seeds and the key, and start it again; if no other node is "
+                            "left, {}",
+                            o.engine.cluster, recovery_advice(o)));
+  }
+  if (p.state.old_voters.empty()) return {};
+  const auto& copy = *p.state.acceptor.committed;
+  auto others = p.state.old_voters;
+  std::erase(others, copy.seeds.front().at);
+  const auto running = find_origin(network, o.engine, copy, others);
+  if (!running) return tl::unexpected(running.error());
+  if (2 * running->size() <= p.state.old_voters.size()) return {};
+  std::vector<std::string> addresses;
+  for (const auto& at : *running) addresses.push_back(at.str());
+  std::ranges::sort(addresses);
+  return fail(errc::unavailable,
+              fmt::format("this node has a copy of a cluster whose voters are still running at {}, and would stop that "
+                          "cluster, because it has the name and address of a member: to replace that cluster, stop its "
+                          "nodes first; to join it, start with an empty data directory; for a drill, make the copy "
+                          "with another name and address",
+                          fmt::join(addresses, ", ")));
+}
+
+/// Closes the store, moves it away, and opens an empty one.
+result<void> set_store_aside(const driver_options& o, cluster_id former, std::unique_ptr<store>& disk) {
+  disk.reset();
+  if (auto done = begin_rejoin(o.home, former); !done) return done;
+  auto empty = load_store(o.home_alias);
+  if (!empty) return tl::unexpected(empty.error());
+  disk = std::move(empty->disk);
+  return {};
 }
 
 /// Loads the image, but moves most state records into `packed` page by page, so that they are in memory only once.
@@ -228,11 +274,12 @@ result<loaded_store> load_store(const std::filesystem::path& home, engine::packe
   }
 }
 
-result<opened_home> open_home(const driver_options& o) {
+result<opened_home> open_home(const driver_options& o, const net::transport_options* network) {
   opened_home home;
   if (o.home.empty()) {
     auto p = prepare({}, false);
     if (!p) return tl::unexpected(p.error());
+    add_node_key(*p);
     home.state = std::move(p->state);
     return home;
   }
@@ -242,40 +289,21 @@ result<opened_home> open_home(const driver_options& o) {
   home.disk = std::move(loaded->disk);
   const auto& image = loaded->image;
   auto p = prepare(image, o.rejoin);
-  const auto is_other = [&](const address& s) { return !leads_here(s, o); };
-  if (p && engine::gives_way_to_seeds(p->state) && std::ranges::any_of(o.engine.seeds, is_other))
-    p = prepare(image, o.rejoin, true);
+  if (p && engine::gives_way_to_seeds(p->state) && seeds_name_others(o)) p = prepare(image, o.rejoin, true);
   auto lost = home.disk->damage();
   // What follows from damage that is known needs no word of its own; a wrong option does.
   if (!p && !lost && !image.log_damage.empty() && p.error().code != errc::bad_argument) lost = image.log_damage;
   if (!p && !lost) return tl::unexpected(p.error());
   if (!lost && o.rejoin && p->state.damaged) lost = p->state.damaged->what;
-  if (lost && !o.rejoin)
-    return fail(errc::unavailable,
-                fmt::format("the data in {} has lost writes ({}): start the node with --rejoin to join as a new node "
-                            "and copy the state from the other nodes; if no other node is left, `coterie cluster "
-                            "recover --from {}` creates a new cluster from the remaining data",
-                            o.home.string(), *lost, o.home.string()));
+  if (lost && !o.rejoin) return tl::unexpected(lost_writes(o, image, *lost));
   if (lost) {
-    p = prepare({}, false);
-    if (!p) return tl::unexpected(p.error());
-    auto batch = disk::erase_everything();
-    batch.insert(batch.end(), p->first_write.begin(), p->first_write.end());
-    p->state.passive = engine::was_passivated(image);
-    if (p->state.passive) batch.push_back(engine::mark_passive(true));
-    p->first_write = std::move(batch);
+    p = engine::replace_damaged(image, random_word(), random_word());
     home.warning = "starting as a new node: " + *lost;
   }
-  const bool harmless = !lost && !p->state.damaged && !image.log_damage.empty();
+  add_node_key(*p);
+  const bool harmless = !lost && !p->leaves && !p->state.damaged && !image.log_damage.empty();
   if (harmless)
     home.warning = image.log_damage + "; the damaged part was no longer needed, but check the disk for faults";
-  if (p && p->leaves) {
-    home.disk.reset();
-    if (auto done = set_aside(o.home, *p->leaves); !done) return tl::unexpected(done.error());
-    auto empty = load_store(o.home_alias);
-    if (!empty) return tl::unexpected(empty.error());
-    home.disk = std::move(empty->disk);
-  }
   if (!p->note.empty()) home.warning = p->note;
   if (!p->state.acceptor.committed)
     if (auto ok = check_founding(o.engine, false); !ok) return tl::unexpected(ok.error());
@@ -285,14 +313,26 @@ result<opened_home> open_home(const driver_options& o) {
     if (p->state.boot.value == 1) return fail(errc::bad_name, why);
     home.warning += (home.warning.empty() ? "" : "; ") + why;
   }
+  if (network != nullptr && !o.engine.gossip_only)
+    if (auto ok = ask_peers(o, *network, *p); !ok) return tl::unexpected(ok.error());
+  if (!p->state.old_voters.empty() && !o.engine.gossip_only) p->first_write.push_back(engine::keep_old_voters({}));
+  if (p->leaves)
+    if (auto done = set_store_aside(o, *p->leaves, home.disk); !done) return tl::unexpected(done.error());
   home.has_cluster = p->state.acceptor.committed.has_value();
   if (auto done = home.disk->write(p->first_write, true); !done) return tl::unexpected(done.error());
-  if (lost || harmless)
+  if (harmless)
     if (auto done = home.disk->forget_damage(); !done) return tl::unexpected(done.error());
   home.state = std::move(p->state);
   // Recovery leaves no global record if it discards the stored state.
   if (!home.state.state.empty()) home.state.packed = std::move(packed);
   return home;
+}
+
+address as_registered(const address& at, const std::string& name, const machine::machine& state) {
+  for (const auto& [id, m] : state.members())
+    if (!m.removed && m.name == name && m.at != at && m.at.port == at.port && net::host_to_bind(at.host) == m.at.host)
+      return m.at;
+  return at;
 }
 
 }  // namespace coterie::runtime

@@ -73,7 +73,7 @@ result<void> try_copy_of_data(driver_options o) {
   o.home = o.home_alias = copy;
   for (const auto* name : store_files)
     if (auto done = mirror(home / name, o.home / name); !done) return done;
-  const auto opened = open_home(o);
+  const auto opened = open_home(o, nullptr);
   if (opened) return {};
   auto why = opened.error();
   for (auto at = why.message.find(copy); at != std::string::npos; at = why.message.find(copy))

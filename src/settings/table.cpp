@@ -123,10 +123,13 @@ constexpr setting rows[] = {
     {"log-format", &values::log_format, one_of{{"text", "json"}}, monitoring_heading, "FORMAT",
      "Write the log as plain text, or as one JSON document per line"},
     {"rejoin", &values::rejoin, or_text{&values::give_up}, membership_heading, "",
-     "Join the cluster in --seeds as a new member, and replace the node's data with that cluster's data. Use this if "
-     "the node has left, was removed or has lost data. To move a node out of a different multi-node cluster, pass that "
-     "old cluster's ID as --rejoin=ID",
+     "Join the cluster in --seeds as a new member, and copy its data. Use this if the node has left, was removed or "
+     "has lost data. The node's own data is set aside once a member has answered. To move a node out of a different "
+     "multi-node cluster, pass that old cluster's ID as --rejoin=ID",
      "", "A node that is alone in its old cluster can move without the ID. In a file, write `rejoin = \"ID\"`."},
+    {"hold-level", &values::hold_level, any, membership_heading, "",
+     "Keep an existing cluster at its feature level from the start, so that an upgrade can be rolled back", "",
+     "A new cluster still begins at the newest level."},
     {"gossip-only", &values::gossip_only, any, membership_heading, "",
      "Run without Raft or a data directory; the node then provides only membership, caches and pub/sub", "",
      "Such a node has no locks, jobs, queues, journals or key-value store. It joins any gossip-only node that has the "

@@ -64,7 +64,7 @@ struct values {
   std::string log_level = "info", log_format = "text";
   unsigned job_places = 16;
   unsigned bootstrap_expect = 0;
-  bool transfer_vote_on_stop = false;
+  bool transfer_vote_on_stop = false, hold_level = false;
   ms verify_interval = std::chrono::hours(24);
   /// The contents of a key file, given instead of key_file. It is empty if a node's recorded settings only show that
   /// the node has such a key.

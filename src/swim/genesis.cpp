@@ -116,6 +116,19 @@ bool genesis::leads_here(const hello& h) const {
          std::ranges::any_of(h.record->seeds, [&](const seed_slot& s) { return s.id && is_here(s.at); });
 }
 
+bool genesis::has_no_other_seed() const {
+  return opt_.expect == 0 &&
+         std::ranges::all_of(slots_, [&](const slot& s) { return s.own || s.at == opt_.advertise; });
+}
+
+/// Returns the member or founder that the sender's cluster knows at this node's address, or null.
+const seed_slot* genesis::member_here(const hello& h) const {
+  const auto is_here = [&](const seed_slot& s) { return s.id && s.at == opt_.advertise; };
+  if (h.callee && is_here(*h.callee)) return &*h.callee;
+  const auto founder = std::ranges::find_if(h.record->seeds, is_here);
+  return founder != h.record->seeds.end() ? &*founder : nullptr;
+}
+
 /// Step 2: whose cluster ids count. A node that has an id ignores all others.
 result<void> genesis::check_cluster(const hello& h, slot* at, bool is_seed) {
   if (!h.cluster_known || h.cluster_known == state_.id) return {};
@@ -126,13 +139,24 @@ result<void> genesis::check_cluster(const hello& h, slot* at, bool is_seed) {
                                           "so check that the seed list names the intended one",
                                           h.cluster_known.str(), state_.id.str()));
   }
-  if (!is_seed && !slot_of(h.id) && !leads_here(h)) {
+  const auto* known = has_no_other_seed() ? member_here(h) : nullptr;
+  if (!is_seed && !slot_of(h.id) && !leads_here(h) && known == nullptr) {
     stats_.add("other cluster ids");
     return fail(errc::bad_argument,
                 "is in a cluster with another seed list: check that both nodes are configured with the same seeds");
   }
   if (h.placeless)
-    return fail(errc::unavailable, "is itself waiting to join a cluster, so this node cannot join through it yet");
+    return fail(
+        errc::unavailable,
+        "is itself waiting to join a cluster, or its cluster was replaced, so this node cannot join through it");
+  // Founding a cluster instead would split the old one if this node is that member under a new name.
+  if (known != nullptr && known->name != opt_.name) {
+    stop(
+        fmt::format("{0} is the address of the member '{1}' of cluster {2}, but this node is new and named '{3}': to "
+                    "join that cluster, set --seeds {4}; to create a separate one, choose another --bind or --cluster",
+                    opt_.advertise.str(), known->name, h.cluster_known.short_str(), opt_.name, h.advertise.str()));
+    return fail(errc::closed, fatal_);
+  }
   // The record keeps the name under which the cluster was formed, which may since have changed on all nodes.
   if (h.record->seeds.size() > max_seeds || h.record->voters.empty() || h.record->id() != h.cluster_known) {
     return fail(
@@ -293,8 +317,8 @@ void genesis::advance(instant now) {
 
 /// Seeds that name others switch `bootstrap` off; whether a single one does, its answer tells.
 bool genesis::may_found_alone() const {
-  return opt_.bootstrap_single && opt_.expect == 0 && !found_ && !state_.committed && !state_.accepted &&
-         (slots_.empty() || (slots_.size() == 1 && slots_.front().own));
+  return opt_.bootstrap_single && !opt_.only_joins && opt_.expect == 0 && !found_ && !state_.committed &&
+         !state_.accepted && (slots_.empty() || (slots_.size() == 1 && slots_.front().own));
 }
 
 /// Founders do, as long as their settings name the list that they founded by. Expected founders learn of
@@ -320,7 +344,7 @@ bool genesis::whole_list_answers() const {
 /// Returns the founders in the order of a ballot, or none unless this node is eligible but for the margin: it is a
 /// seed, all slots respond with equal settings and no cluster id, and they lead to the right number of nodes.
 std::vector<std::pair<node_id, boot_epoch>> genesis::whole_list() const {
-  if (state_.id || found_ || slots_.size() < 2 || !whole_list_answers()) return {};
+  if (state_.id || found_ || opt_.only_joins || slots_.size() < 2 || !whole_list_answers()) return {};
   std::vector<std::pair<node_id, boot_epoch>> list;
   std::map<node_id, boot_epoch> distinct;
   std::size_t dropped = 0;

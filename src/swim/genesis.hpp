@@ -101,10 +101,12 @@ struct hello {
   signature proof{};                     ///< signs the stream that the hello comes by
   // These describe the cluster that the sender knows.
   bool unused = false;     ///< the sender was always alone in it, and nobody's data or locks were ever there
-  bool placeless = false;  ///< the sender has no place in it yet
+  bool placeless = false;  ///< The sender cannot admit others: it is no member yet, or its cluster was replaced.
   bool asks = false;       ///< the sender looks for another one, to give this one up
 
   std::uint32_t expect = 0;  ///< The sender's genesis_options::expect.
+  /// The member that the sender's cluster has at the address that it dialled. Version 1.3.0 names none.
+  std::optional<seed_slot> callee{};
 };
 struct genesis_prepare {
   ballot b;
@@ -161,6 +163,7 @@ struct genesis_options {
   /// The number of founders, or 0 if each seed is one founder. With a number, the founders are the nodes at all
   /// addresses of the seeds, and bootstrap_single is ignored (docs/internals/membership.md 2.1).
   std::uint32_t expect = 0;
+  bool only_joins = false;  ///< The node is rejoining, so it takes no part in founding a cluster.
   planted_bug bug = planted_bug::none;
 };
 
@@ -296,6 +299,8 @@ class genesis {
   result<void> check(const hello&) const;
   result<void> check_cluster(const hello&, slot* at, bool is_seed);
   bool leads_here(const hello&) const;
+  bool has_no_other_seed() const;
+  const seed_slot* member_here(const hello&) const;
   slot* slot_at(const address&);
   const slot* slot_of(node_id) const;
   node_id occupant(const slot&) const;  ///< Zero if the slot does not respond.

@@ -43,7 +43,7 @@ void genesis::failed() {
 
 /// Rule `bound`: a seed answers a ballot only if that names its present id for its slot.
 bool genesis::names_us(const ballot& b, const std::vector<node_id>& ids) const {
-  if (!b || b.round > max_round || b.proposer == self_ || ids.size() != founders()) return false;
+  if (opt_.only_joins || !b || b.round > max_round || b.proposer == self_ || ids.size() != founders()) return false;
   if (!contains(ids, self_) || !contains(ids, b.proposer)) return false;
   std::vector<node_id> sorted = ids;
   std::sort(sorted.begin(), sorted.end());

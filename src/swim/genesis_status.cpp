@@ -42,6 +42,13 @@ std::string genesis::situation() const {
 
 std::string genesis::forming_situation() const {
   if (found_) return fmt::format("found cluster {} at {}, joining it", found_->id.short_str(), found_->where);
+  if (opt_.only_joins) {
+    const auto silent = silent_seeds();
+    return "this node is rejoining, so it waits for a member of an existing cluster, and creates a new one only with "
+           "an "
+           "empty data directory" +
+           (silent.empty() ? "" : "; " + silent);
+  }
   if (opt_.expect != 0) return counting_situation();
   if (auto text = conflict(); !text.empty()) return text + held_record();
   if (auto text = silent_seeds(); !text.empty()) return text + held_record();

@@ -87,6 +87,7 @@ struct status_info {
   /// How long the node has been without a quorum.
   std::uint64_t without_quorum_ms = 0;
   wire::conditions conditions{};  ///< The most severe come first.
+  wall_time only_copy_since{};    ///< It is zero without the condition `only_copy`.
 
   static constexpr std::size_t payload_size() { return 0; }
 };
@@ -376,6 +377,17 @@ struct hold_level {
   static constexpr operation traits() { return {access_mode::write, prerequisite::formed_cluster, admitted::normally}; }
 };
 
+/// Lets a cluster that has stopped for its replacement serve again. `id` is the beginning of the cluster's own id.
+struct resume_cluster {
+  std::string id;
+
+  using response_type = done;
+  static constexpr operation traits() {
+    return {access_mode::write, prerequisite::log, admitted::normally,
+            "only the owner of a node may let two clusters grant the same locks"};
+  }
+};
+
 /// Returns which nodes have which plugins. It needs no quorum.
 struct get_plugins {
   using response_type = plugins_info;
@@ -453,7 +465,7 @@ using cluster_requests =
     type_list<get_status, get_members, wait_members, follow_events, explain_member, get_round_trip, init_without,
               discard_record, set_tags, leave_cluster, remove_node, transfer_leadership, get_replaceable,
               set_read_lease, set_lead_zone, hold_level, get_plugins, get_directories, activate_node, passivate_node,
-              stop_node, change_keys, follow_quorum, watch_members, announce_stop, get_brief_status>;
+              stop_node, change_keys, follow_quorum, watch_members, announce_stop, get_brief_status, resume_cluster>;
 template <listed_in<cluster_requests> T>
 struct request_list<T> : cluster_requests {};
 

@@ -138,6 +138,7 @@ void put(Hello::Builder b, const swim::hello& v) {
   b.setPlaceless(v.placeless);
   b.setAsks(v.asks);
   b.setExpect(v.expect);
+  if (v.callee) put(b.initCallee(), *v.callee);
 }
 
 swim::hello get(Hello::Reader r) {
@@ -162,6 +163,7 @@ swim::hello get(Hello::Reader r) {
   v.placeless = r.getPlaceless();
   v.asks = r.getAsks();
   v.expect = r.getExpect();
+  if (r.hasCallee()) v.callee = get(r.getCallee());
   return v;
 }
 

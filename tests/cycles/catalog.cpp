@@ -575,6 +575,7 @@ std::map<std::string_view, std::string_view> requests_without_cycle() {
   return {
       {"init_without", "a node accepts it only before its cluster has formed, which happens once"},
       {"discard_record", "a node accepts it only before its cluster has formed, which happens once"},
+      {"resume_cluster", "each one needs another cluster that has replaced this one"},
       {"stop_node", "it ends the node's process"},
       {"leave_cluster", "it ends the node's process and its membership"},
       {"remove_node", "each one needs a new member, and leaves a record that keeps that member from returning"},

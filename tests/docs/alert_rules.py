@@ -17,7 +17,7 @@ STALE = "stale"
 # The rules must treat a code that they do not know, such as `future`, by its severity.
 KINDS = {"no_quorum": ("critical", "node"), "sole_voter_down": ("critical", "node"), "future": ("critical", "node"),
          "member_unreachable": ("warning", "node"), "disk_full": ("warning", "node"), "dead_letters": ("warning", "queue"),
-         "unencrypted": ("warning", "cluster"), "queue_paused": ("notice", "queue"),
+         "unencrypted": ("warning", "cluster"), "only_copy": ("warning", "node"), "queue_paused": ("notice", "queue"),
          "journal_lag": ("warning", "node"), "instance_journal_lag": ("warning", "application"), "stopped_instance_lag": ("notice", "application")}
 
 
@@ -86,6 +86,8 @@ SCENARIOS = [
     Scenario("journal consumers are behind", [*about("journal_lag", "b"), *about("instance_journal_lag", "shop")],
              {node: condition("journal_lag", "b") | condition("instance_journal_lag", "shop") | condition("stopped_instance_lag", "crm")
               for node in "abc"}),
+    Scenario("one disk has the only copy", ["CoterieOnlyCopy warning cluster=shop"],
+             {"a": condition("only_copy", "a") | {"coterie_only_copy_since_timestamp_seconds": 100}, "b": {"coterie_only_copy_since_timestamp_seconds": 0}}),
     Scenario("a notice", [], {node: condition("queue_paused", "mail") for node in "abc"}),
     Scenario("a warning on every node", about("dead_letters", "mail", "sms"), {node: condition("dead_letters", "mail", "sms") for node in "abc"}),
     Scenario("a warning without a subject", about("unencrypted", ""), {node: condition("unencrypted", "") for node in "abc"}),

@@ -68,7 +68,7 @@ def any_byte(folder, draw, old, written):
             said = lambda: (folder / "x.log").read_text()
             seen = eventually(lambda: (c.nodes["x"].poll() is not None and "refused") or ("the node's data is damaged" in said() and "damaged")
                               or (messages(c, "x") == before and "as before"))
-            if seen == "refused" and not any(remedy in said() for remedy in ("start the node again", "start again", "--rejoin")):
+            if seen == "refused" and not any(remedy in said() for remedy in ("start the node again", "start again", "cluster recover")):
                 seen = False
             outcomes[seen] = outcomes.get(seen, 0) + 1
             if not seen:

@@ -74,7 +74,9 @@ scripts = [
   'unread.py',
   'verify.py',
   'program_packages.py',
+  'rejoin.py',
   'replace.py',
+  'replaced_cluster.py',
   'web_details.py',
   'web_page.py',
 ]

@@ -140,13 +140,14 @@ def old_voter_returns(folder: pathlib.Path) -> None:
     check("the survivor starts, although it is not among its seeds", starts(survivor, **only_the_voter))
     must(folder / survivor, "kv", "put", "order", "new")
     stale = machines.application(voter)
-    same("the old voter starts too, because the recovery might be a drill", stale.outcome().get("type"), "ready")
+    same("the old voter starts too, so that an operator can decide", stale.outcome().get("type"), "ready")
     for name, side in ((survivor, "recovered"), (voter, "old")):
         found = eventually(lambda: conflict(name))
         check(f"{name} says that it is in the {side} cluster", f"the node is in the {side} one" in found["summary"], found)
         abandoned = re.search(r"--rejoin=(\w+)", found["remedy"])[1]
         check("and that the old cluster is to be abandoned", old.startswith(abandoned), found)
-        check("and stays ready", eventually(lambda: told(folder / name, "status")["ready"]))
+    check("the old voter stops serving", eventually(lambda: "cluster_replaced" in [x["code"] for x in told(folder / voter, "status")["conditions"]]))
+    same("and only the survivor is ready", [told(folder / name, "status")["ready"] for name in (survivor, voter)], [True, False])
     check("another process starts on the survivor", starts(survivor, **only_the_voter))
     stale.close()
     check("the old voter rejoins as advised", starts(voter, rejoin=abandoned))

@@ -105,6 +105,22 @@ def upgrade_leader_last(c: cluster, work: load) -> None:
     same("all replicas are equal", compare_replicas(c, "a"), ["equal"] * 3)
 
 
+def roll_back_one_machine(home: pathlib.Path, old: str) -> None:
+    """The variable holds the level from the first moment, and the released version ignores it."""
+    c = cluster(home, "a", program=old)
+    c.environment = lambda name: os.environ | {"COTERIE_NODE_HOLD_LEVEL": "true"}
+    try:
+        for step, program in enumerate((old, NEW, old)):
+            start(c, "a", program, "--bootstrap", "single")
+            c.all_ready("a")
+            same("a single node keeps every write", c.must("a", "kv", "add", "starts").strip(), str(step + 1))
+            if program == NEW:
+                check("status notes the hold", "level_held" in [x["code"] for x in ask_new(c, "a", "status")["conditions"]])
+            assert c.stop("a") == 0
+    finally:
+        c.end()
+
+
 def refuse_released_nodes(c: cluster, old: str) -> None:
     assert c.stop("c") == 0
     start(c, "c", old)
@@ -160,10 +176,11 @@ def main() -> None:
     with workspace(prefix="coterie-upgrade-") as folder:
         old, = released(folder, "coterie", only=COMMITS["1.3.0"]).values()
         os.environ.pop("LD_LIBRARY_PATH", None)  # Each program has its own library.
-        homes = {name: pathlib.Path(folder) / f"nodes-{name}" for name in ["rolling", "a", "b"]}
+        homes = {name: pathlib.Path(folder) / f"nodes-{name}" for name in ["rolling", "single", "a", "b"]}
         for home in homes.values():
             home.mkdir()
         upgrade(homes["rolling"], old)
+        roll_back_one_machine(homes["single"], old)
         for n in "ab":
             found_together(homes[n], old, n)
     finish()

@@ -16,6 +16,9 @@ struct Config {
   bool stands_back = true;      // F5: a lone node has no locks while its seeds are in another cluster that is used
   bool lone_rejoins = true;     // --rejoin 3: without an id only who never had fellow members gives its cluster up
   bool old_locks_first = true;  // --rejoin 5: no session before the old one's time is over
+  bool stops_listed = true;     // A founder that was always alone stops when another cluster lists its machine.
+  bool asks_member = true;      // A damaged node gives up its data only once a member has answered.
+  bool only_joins = true;       // It then founds no cluster until it has joined one.
   bool one_address = true;      // a seed name with several addresses founds no cluster
 };
 
@@ -24,9 +27,10 @@ enum setting : uint8_t { alone = 1, shared_name, seeded, rejoining };
 
 struct Machine {
   uint8_t up, in, told, old;  // its cluster, its settings; a command still runs under a lock of its former cluster
+  uint8_t damaged, rejoins;   // Its data is readable only by `recover`; it has set that data aside.
 };
 struct Cluster {
-  uint8_t founders, members, gave_up, used, owner;  // sets of machines; owner of the lock: machine + 1
+  uint8_t members, gave_up, used, owner;  // sets of machines; owner of the lock: machine + 1
 };
 
 struct Model {
@@ -48,13 +52,18 @@ struct Model {
   static bool is_lone(const Cluster& c) { return (c.members & (c.members - 1)) == 0; }
   static bool shows_cluster(const State& s, int i, int j) { return i != j && s.m[j].up && s.m[j].in; }
   /// j dials i, and its cluster is one that i's address belongs to.
-  static bool knows(const State& s, int j, int i) { return has_seeds(s.m[j]) || s.c[s.m[j].in].founders >> i & 1; }
+  static bool knows(const State& s, int j, int i) { return has_seeds(s.m[j]) || s.c[s.m[j].in].members >> i & 1; }
   bool hears(const State& s, int i, int j) const {
     return shows_cluster(s, i, j) && ((has_seeds(s.m[i]) && c.seeds_win) || (c.dialled && knows(s, j, i)));
   }
   bool is_held_back(const State& s, int i) const {
-    if (!c.stands_back || !is_lone(s.c[s.m[i].in])) return false;
-    return beside_used(s, i);
+    if (!is_lone(s.c[s.m[i].in])) return false;
+    return (c.stands_back && beside_used(s, i)) || (c.stops_listed && is_listed_elsewhere(s, i));
+  }
+  static bool is_listed_elsewhere(const State& s, int i) {
+    for (int j = 0; j < N; j++)
+      if (shows_cluster(s, i, j) && s.m[j].in != s.m[i].in && s.c[s.m[j].in].members >> i & 1) return true;
+    return false;
   }
   static bool beside_used(const State& s, int i) {
     for (int j = 0; j < N; j++)
@@ -80,6 +89,7 @@ struct Model {
   }
   static void join(State& t, int i, int k) {
     t.m[i].in = k;
+    t.m[i].rejoins = 0;
     t.c[k].members |= 1 << i;
   }
 
@@ -107,12 +117,21 @@ struct Model {
         t.wiped = 1;
         emit(t, 2 | i << 8);
       }
+      if (!s.wiped && m.in) {
+        State t = s;
+        t.m[i].up = 0;
+        t.m[i].damaged = t.wiped = 1;
+        emit(t, 11 | i << 8);
+      }
       if (m.old) {
         State t = s;
         t.m[i].old = 0;
         emit(t, 3 | i << 8);
       }
       if (!m.up) continue;
+      State down = s;
+      down.m[i].up = 0;
+      emit(down, 12 | i << 8);
       if (!m.in) {
         settle(s, i, emit);
         continue;
@@ -139,6 +158,14 @@ struct Model {
     const bool had_lock = m.in && s.c[m.in].owner == i + 1;
     m.up = 1;
     m.told = told;
+    if (m.damaged) {
+      bool has_answer = false;
+      for (int j = 0; j < N; j++) has_answer |= shows_cluster(s, i, j);
+      if (told != rejoining || (c.asks_member && !has_answer)) return;
+      if (!has_answer && s.c[m.in].used && is_lone(s.c[m.in])) t.wrong = 4;
+      m.in = m.damaged = 0;
+      m.rejoins = 1;
+    }
     if (m.in && told == seeded && is_lone(s.c[m.in]) && !(s.c[m.in].used && c.only_unused)) {
       if (s.c[m.in].used) t.wrong = 4;
       m.in = 0;
@@ -173,21 +200,20 @@ struct Model {
       join(t, i, __builtin_ctz(used ? used : heard));
       return emit(t, 8 | i << 8);
     }
-    const int k = fresh(s);
+    const int k = s.m[i].rejoins && c.only_joins ? 0 : fresh(s);
     if (!k || (s.m[i].told == shared_name && c.one_address)) return;
     for (int j = 0; j < N; j++)
       if (shows_cluster(s, i, j) && s.m[i].told == shared_name && s.m[j].told == shared_name) t.wrong = 5;
     if (!has_seeds(s.m[i]) || !c.seeds_win) {
       for (int j = 0; j < N; j++)
         if (shows_cluster(s, i, j) && (has_seeds(s.m[i]) || knows(s, j, i))) t.wrong = has_seeds(s.m[i]) ? 1 : 2;
+      if (s.m[i].rejoins) t.wrong = 6;
       join(t, i, k);
-      t.c[k].founders = 1 << i;
       return emit(t, 9 | i << 8);
     }
     for (int j = 0; j < N; j++)
-      if (!s.m[j].up || s.m[j].in || !has_seeds(s.m[j])) return;
+      if (!s.m[j].up || s.m[j].in || !has_seeds(s.m[j]) || s.m[j].rejoins) return;
     for (int j = 0; j < N; j++) join(t, j, k);
-    t.c[k].founders = (1 << N) - 1;
     emit(t, 10);
   }
 
@@ -203,21 +229,25 @@ struct Model {
         return "acknowledged value lost";
       case 5:
         return "two clusters from one seed name";
+      case 6:
+        return "a rejoining node founds an empty cluster";
     }
     for (int k = 1; k < C; k++) {
       const int i = s.c[k].owner - 1;
       if (i < 0) continue;
       if (s.m[i].old) return "one lock, two owners";
       for (int l = 1; l < C; l++)
-        if (l != k && s.c[l].owner && is_lone(s.c[k]) && beside_used(s, i)) return "one lock, two owners";
+        if (l != k && s.c[l].owner && is_lone(s.c[k]) && (beside_used(s, i) || is_listed_elsewhere(s, i)))
+          return "one lock, two owners";
     }
     return nullptr;
   }
 
   void show(uint32_t l, const State&, const State& t) {
-    static const char* what[] = {"",      "starts",         "gets a new disk", "old command ends",
-                                 "value", "takes the lock", "goes over",       "ends: two clusters",
-                                 "joins", "founds alone",   "all found"};
+    static const char* what[] = {"",         "starts",         "gets a new disk", "old command ends",
+                                 "value",    "takes the lock", "goes over",       "ends: two clusters",
+                                 "joins",    "founds alone",   "all found",       "is damaged",
+                                 "goes down"};
     static const char* told[] = {"", "bootstrap", "one name for all", "seeds", "seeds and --rejoin"};
     printf("%c %s %s  [", char('a' + (l >> 8 & 255)), what[l & 255], told[l >> 16 & 255]);
     for (const Machine& m : t.m) printf(" %s%d", m.up ? "" : "-", m.in);
@@ -234,6 +264,9 @@ int main() {
       {"drop F5", {.stands_back = false}},
       {"drop --rejoin 3", {.lone_rejoins = false}},
       {"drop --rejoin 5", {.old_locks_first = false}},
+      {"drop the stop of a listed founder", {.stops_listed = false}},
+      {"drop the member's answer", {.asks_member = false}},
+      {"drop that a rejoin founds nothing", {.only_joins = false}},
       {"drop one address per seed", {.one_address = false}},
   });
 }

@@ -2,7 +2,7 @@
 foreach name : [
   'ahead', 'cache_leases', 'client_leases', 'client_polls', 'client_writes',
   'deliveries', 'founding', 'founding_by_name', 'genesis', 'jobs', 'locks', 'managed', 'near_caches',
-  'pair', 'resends', 'restarts', 'sessions', 'shares', 'voters',
+  'pair', 'replacement', 'resends', 'restarts', 'sessions', 'shares', 'voters',
 ]
   uses = name == 'managed' ? managed_rules_dep : []
   model = executable('model_' + name, name + '.cpp', dependencies: uses, cpp_args: '-w', override_options: ['werror=false', 'optimization=2'])

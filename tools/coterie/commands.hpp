@@ -206,6 +206,7 @@ struct cluster_init_options {
   std::vector<std::string> without;  ///< seeds
   std::string discard;               ///< a record
 };
+int cluster_resume(const common&, const std::string& id);
 int cluster_init(const common&, const cluster_init_options&);
 struct tag_options {
   std::vector<std::string> set;  ///< k=v

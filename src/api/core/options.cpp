@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "base/id_prefix.hpp"
 #include "kernel/members/non_voters.hpp"
 #include "runtime/start.hpp"
 #include "settings/check.hpp"
@@ -11,11 +12,8 @@ namespace coterie::detail {
 
 namespace {
 
-/// People copy it from a warning, which leaves out its middle. A shorter beginning might fit by chance.
 result<std::string> id_to_give_up(const settings::values& t) {
-  auto id = t.give_up.substr(0, std::min(t.give_up.find("…"), t.give_up.find("...")));
-  for (auto& c : id) c = c >= 'A' && c <= 'F' ? static_cast<char>(c - 'A' + 'a') : c;
-  if (t.give_up.empty() || (id.size() >= 4 && id.find_first_not_of("0123456789abcdef") == id.npos)) return id;
+  if (const auto id = id_prefix_in(t.give_up); id || t.give_up.empty()) return id.value_or("");
   return fail(errc::bad_argument, fmt::format("'{}' is not a valid id for the cluster to abandon: give at least the "
                                               "first 4 digits of its id, in hexadecimal",
                                               t.give_up));
@@ -41,6 +39,7 @@ result<runtime::driver_options> driver_options_of(const settings::values& o) {
   d.engine.voters.max_voters = o.max_voters;
   d.engine.voters.standbys = o.standbys == 0 && o.transfer_vote_on_stop ? 1 : o.standbys;
   d.engine.transfer_vote_on_stop = o.transfer_vote_on_stop;
+  d.engine.hold_level = o.hold_level;
   d.engine.verify_interval = o.verify_interval;
   d.engine.relay_fan_out = o.relay_fan_out;
   d.engine.name = o.name;

@@ -18,9 +18,9 @@ const bytes* find(const std::vector<disk::item>& items, std::string_view key) {
 }
 
 auto broken(std::string what) {
-  return fail(errc::closed,
-              "the data directory is damaged: " + std::move(what) +
-                  ": move it away and start with an empty one; the node joins again and gets the state from its peers");
+  return fail(errc::closed, "the data directory is damaged: " + std::move(what) +
+                                ": if the cluster has other members, move it away and start with an empty one, which "
+                                "gets the state from them; otherwise, restore a snapshot");
 }
 
 struct commit_mark {
@@ -138,9 +138,10 @@ void keep_what_follows(const disk::image& image, recovered_state& r) {
 
 constexpr std::array<std::string_view, 5> end_names = {"left", "removed", "outdated", "given up", "forgotten"};
 constexpr std::string_view former_key = "former", others_key = "other_clusters", comparisons_key = "comparisons";
+constexpr std::string_view replacement_key = "replacement", old_voters_key = "old_voters";
 
 // meta keys: identity, node_key, boot_epoch, ended, acceptor, data_groups, level_held, passive, former, other_clusters,
-// lease_grantor, comparisons; of the log hard_state, log_base, applied.
+// replacement, old_voters, lease_grantor, comparisons; of the log hard_state, log_base, applied.
 result<void> load_log(const disk::image& image, recovered_state& r, bool salvage) {
   const auto in_meta = [&](std::string_view what) { return find(image.meta, as_text(log_meta_key(what))); };
   if (const auto* v = in_meta("hard_state")) {
@@ -271,6 +272,14 @@ former_cluster former_of(const recovered_state& r) {
 
 disk::op forget_former() { return disk::erase(disk::space::meta, to_bytes(former_key)); }
 disk::op keep_other_clusters(bytes b) { return disk::put(disk::space::meta, to_bytes(others_key), std::move(b)); }
+disk::op keep_replacement(bytes b) { return disk::put(disk::space::meta, to_bytes(replacement_key), std::move(b)); }
+
+disk::op keep_old_voters(const std::vector<address>& all) {
+  if (all.empty()) return disk::erase(disk::space::meta, to_bytes(old_voters_key));
+  std::string lines;
+  for (const auto& at : all) lines += at.str() + '\n';
+  return disk::put(disk::space::meta, to_bytes(old_voters_key), to_bytes(lines));
+}
 
 disk::op keep_comparisons(const comparison_history& h) {
   auto value = big_endian(static_cast<std::uint64_t>(h.last_marker.time_since_epoch().count()));
@@ -438,6 +447,13 @@ std::vector<machine::member_record> founder_members(const swim::genesis_record& 
 
 namespace {
 
+std::vector<address> read_old_voters(std::string_view lines) {
+  std::vector<address> all;
+  for (auto end = lines.find('\n'); end != lines.npos; lines.remove_prefix(end + 1), end = lines.find('\n'))
+    if (auto at = address::parse(lines.substr(0, end))) all.push_back(std::move(*at));
+  return all;
+}
+
 /// What the disk has of a living identity.
 result<void> load_living(const disk::image& image, const bytes& identity, recovered_state& r, bool salvage) {
   const auto id = node_id::parse(as_text(identity));
@@ -451,6 +467,8 @@ result<void> load_living(const disk::image& image, const bytes& identity, recove
   r.passive = was_passivated(image);
   if (const auto* v = find(image.meta, "node_key")) r.node_key = copy(*v);
   if (const auto* v = find(image.meta, others_key)) r.other_clusters = copy(*v);
+  if (const auto* v = find(image.meta, replacement_key)) r.replacement = copy(*v);
+  if (const auto* v = find(image.meta, old_voters_key)) r.old_voters = read_old_voters(as_text(*v));
   if (const auto* v = find(image.meta, comparisons_key)) r.comparisons = read_comparisons(*v);
   if (const auto* v = find(image.meta, former_key); v != nullptr && v->size() == 16)
     r.former = {std::chrono::milliseconds(*from_big_endian(byte_view(*v).first(8))),
@@ -491,6 +509,26 @@ void begin_anew(prepared& p) {
   if (passive) p.first_write.push_back(mark_passive(true));
 }
 
+void take_new_identity(prepared& p, std::uint64_t random_hi, std::uint64_t random_lo) {
+  p.state.self = node_id{random_hi, random_lo | 1};
+  p.state.boot = boot_epoch(1);
+  p.first_write.push_back(disk::put(disk::space::meta, to_bytes("identity"), to_bytes(p.state.self.str())));
+  p.first_write.push_back(disk::put(disk::space::meta, to_bytes(other_logs), big_endian(0)));
+}
+
+void count_boot(prepared& p) {
+  p.first_write.push_back(disk::put(disk::space::meta, to_bytes("boot_epoch"), big_endian(p.state.boot.value)));
+}
+
+/// The stored data may be the last copy, so it is set aside, and only once a member has answered.
+void prepare_rejoin(const disk::image& image, prepared& p) {
+  const auto* stored = find(image.meta, "acceptor");
+  p.leaves = stored != nullptr ? wire::decode_acceptor(*stored).value_or(swim::acceptor_state()).id : cluster_id();
+  p.needs_member = true;
+  p.state.passive = was_passivated(image);
+  begin_anew(p);
+}
+
 /// Its cluster may be gone meanwhile. If not, its seeds show it again.
 void forget_cluster(prepared& p) {
   auto& r = p.state;
@@ -513,7 +551,7 @@ result<prepared> read_home(const disk::image& image, std::uint64_t random_hi, st
   const auto* identity = find(image.meta, "identity");
   const auto* ended = find(image.meta, "ended");
   const bool given_up = ended && as_text(*ended) == end_names[static_cast<std::size_t>(end_of_identity::given_up)];
-  if (given_up && identity) {
+  if (ended && identity && (given_up || salvage)) {
     if (auto ok = load_living(image, *identity, r, salvage); !ok) return tl::unexpected(ok.error());
     if (salvage) return p;
     p.leaves = r.acceptor.id;
@@ -527,9 +565,11 @@ result<prepared> read_home(const disk::image& image, std::uint64_t random_hi, st
     if (name == end_names.end()) return broken("the record of why the node left its cluster does not decode");
     const auto why = static_cast<end_of_identity>(name - end_names.begin());
     if (!rejoin && why != end_of_identity::forgotten) return fail(errc::closed, farewell(why));
-    r.passive = was_passivated(image);
-    begin_anew(p);
-    if (why == end_of_identity::forgotten) {
+    if (why != end_of_identity::forgotten) {
+      prepare_rejoin(image, p);
+    } else {
+      r.passive = was_passivated(image);
+      begin_anew(p);
       std::erase_if(p.first_write, [](const disk::op& o) { return o.in == disk::space::local; });
       if (auto ok = load_cursors(image, r); !ok) return tl::unexpected(ok.error());
     }
@@ -548,17 +588,38 @@ result<prepared> read_home(const disk::image& image, std::uint64_t random_hi, st
   } else if (!image.meta.empty() || !image.log.empty() || !image.state.empty()) {
     return broken("there is state but no identity");
   }
-  if (!identity) {
-    r.self = node_id{random_hi, random_lo | 1};
-    r.boot = boot_epoch(1);
-    p.first_write.push_back(disk::put(disk::space::meta, to_bytes("identity"), to_bytes(r.self.str())));
-    p.first_write.push_back(disk::put(disk::space::meta, to_bytes(other_logs), big_endian(0)));
-  }
-  p.first_write.push_back(disk::put(disk::space::meta, to_bytes("boot_epoch"), big_endian(r.boot.value)));
+  if (!identity) take_new_identity(p, random_hi, random_lo);
+  count_boot(p);
   return p;
 }
 
 }  // namespace
+
+prepared replace_damaged(const disk::image& image, std::uint64_t random_hi, std::uint64_t random_lo) {
+  prepared p;
+  prepare_rejoin(image, p);
+  take_new_identity(p, random_hi, random_lo);
+  count_boot(p);
+  return p;
+}
+
+bool names_other_member(const disk::image& image) {
+  const auto r = salvage(image);
+  if (!r) return false;
+  if (r->damaged) return has_peers(*r);
+  machine::machine state;
+  restore(state, *r);
+  std::set<node_id> others;
+  for (const auto& [id, m] : state.members())
+    if (!m.removed) others.insert(id);
+  std::ignore = each_command(*r, [&](const machine::command& c) {
+    if (const auto* added = get_if<machine::add_member>(&c.body)) others.insert(added->id);
+    if (const auto* removed = get_if<machine::remove_member>(&c.body)) others.erase(removed->id);
+    return true;
+  });
+  others.erase(r->self);
+  return !others.empty();
+}
 
 bool gives_way_to_seeds(const recovered_state& r) { return never_used(r) || is_waiting_to_join(r); }
 

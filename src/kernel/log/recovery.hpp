@@ -109,6 +109,9 @@ struct recovered_state {
   std::string left_out;  ///< why salvage() left some entries out
   std::optional<former_cluster> former;
   bytes other_clusters;  ///< as other_clusters.hpp keeps them
+  bytes replacement;     ///< as replacement.hpp keeps it
+  /// The addresses of the origin's voters, in a copy that takes the place of a member and has never run.
+  std::vector<address> old_voters;
   comparison_history comparisons;
 };
 /// Nobody else ever had a place in its cluster, so that nobody else was promised anything by it.
@@ -119,6 +122,9 @@ bool never_used(const recovered_state&);
 /// What the next start of a node has to know that gives its cluster up, for its empty disk.
 former_cluster former_of(const recovered_state&);
 disk::op keep_other_clusters(bytes);
+disk::op keep_replacement(bytes);
+/// Erases the list if it is empty.
+disk::op keep_old_voters(const std::vector<address>&);
 
 /// The machine as of log.applied: from its records, or, of a founder that has applied nothing yet, from
 /// the genesis record.
@@ -143,11 +149,16 @@ struct prepared {
   disk::batch first_write;
   std::string note;                  ///< for the log: what was dropped; empty = nothing
   std::optional<cluster_id> leaves;  ///< what is on the disk is to be kept aside
+  bool needs_member = false;         ///< Nothing may change until a member of a cluster has answered.
 };
 /// Checks everything (contiguous indexes, checksums, chain, applied within the log). What others can heal is told in
 /// recovered_state::damaged; a failure says what else is broken and what to do.
 result<prepared> recover(const disk::image&, std::uint64_t fresh_random_hi, std::uint64_t fresh_random_lo, bool rejoin,
                          bool seeds_name_others = false);
+/// Returns the start of a node that gives up a damaged store to rejoin.
+prepared replace_damaged(const disk::image&, std::uint64_t fresh_random_hi, std::uint64_t fresh_random_lo);
+/// Returns true if what can still be read of a damaged store names another member.
+bool names_other_member(const disk::image&);
 /// Whether `seeds_name_others` would drop this cluster: it was never used, or the node has no place in it yet.
 bool gives_way_to_seeds(const recovered_state&);
 /// For whoever makes a new cluster of what one node has left: of a damaged log the entries that lead on from the stored

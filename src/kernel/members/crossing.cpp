@@ -27,7 +27,7 @@ crossing::crossing(context& c, disk_queue& d, const recovered_state& r)
 
 void crossing::on_other(const swim::hello& h) {
   // Two that look for each other's cluster would both end in none.
-  if (!asks_ || h.asks) return;
+  if (!asks_ || h.asks || h.placeless) return;
   asks_ = false;
   ctx_.log(log_level::warn,
            fmt::format("--rejoin: this node is abandoning cluster {} to join {}, the cluster of {} at {}",

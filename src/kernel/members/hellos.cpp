@@ -33,9 +33,17 @@ void hellos::greet(stream_id id) {
 
 void hellos::send_hello(stream_id id) {
   auto h = own();
+  if (const auto to = links_.dialled(id)) h.callee = member_at(*to);
   if (const auto channel = links_.channel(id); h.said && !channel.empty())
     h.proof = ctx_.opt->swim.notary->sign(to_sign(channel, links_.dialled(id).has_value()));
   links_.send_on(id, std::move(h));
+}
+
+std::optional<swim::seed_slot> hellos::member_at(const address& at) const {
+  if (!replica_) return std::nullopt;
+  for (const auto& [id, m] : replica_->machine().members())
+    if (m.at == at && !m.removed && id != ctx_.self) return swim::seed_slot{id, m.name, m.at, {}};
+  return std::nullopt;
 }
 
 /// By the key that is bound to its id, or, of a newcomer, the one that it brings. Without encryption nobody is known.
@@ -75,7 +83,7 @@ swim::hello hellos::own() const {
   h.start = ctx_.start;
   h.log_end = ctx_.recovered_end;
   h.unused = replica_ && replica_->unused();
-  h.placeless = !has_place();
+  h.placeless = !has_place() || ctx_.is_replaced;
   h.asks = crossing_.asks();
   return h;
 }
@@ -198,6 +206,7 @@ void hellos::on_other_cluster(stream_id id, const swim::hello& h) {
     if (ctx_.seeds.contains(at)) crossing_.on_other(h);
   } else if (!h.asks) {
     others_.on_other(h, at, genesis_);
+    replacement_.on_other_cluster(h, to);
   }
   links_.mute(id);
 }

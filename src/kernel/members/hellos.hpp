@@ -15,6 +15,7 @@
 #include "kernel/members/crossing.hpp"
 #include "kernel/members/levels.hpp"
 #include "kernel/members/other_clusters.hpp"
+#include "kernel/members/replacement.hpp"
 #include "kernel/members/upgrade_guard.hpp"
 #include "swim/genesis.hpp"
 #include "swim/membership.hpp"
@@ -32,6 +33,7 @@ class hellos {
     upgrade_guard& guard;
     coterie::engine::crossing& crossing;
     coterie::engine::other_clusters& others;
+    coterie::engine::replacement& replacement;
     coterie::engine::clones& clones;
   };
   hellos(context& c, const parts& p)
@@ -44,6 +46,7 @@ class hellos {
         guard_(p.guard),
         crossing_(p.crossing),
         others_(p.others),
+        replacement_(p.replacement),
         clones_(p.clones) {}
 
   /// The first thing said on each stream.
@@ -63,6 +66,7 @@ class hellos {
  private:
   swim::hello own() const;
   void send_hello(stream_id);
+  std::optional<swim::seed_slot> member_at(const address&) const;
   void tell_all();
   bool has_place() const;
   bool is_founder_new(const swim::hello&) const;
@@ -87,6 +91,7 @@ class hellos {
   upgrade_guard& guard_;
   crossing& crossing_;
   other_clusters& others_;
+  replacement& replacement_;
   clones& clones_;
   std::map<node_id, swim::hello> early_{};  // who showed a cluster before this node had one
   std::set<node_id> placed_{};              // with a stream once, and a place in this cluster

@@ -30,6 +30,22 @@ feature_level levels::supported() const {
   return held_ && replica_ ? std::max(replica_->machine().globals().level, base_level) : ctx_.opt->level;
 }
 
+// The setting does not lower supported(), because a cluster refuses a node whose hello states less than its own level,
+// and a node that is joining or catching up does not know that level.
+feature_level levels::offered() const {
+  if (!is_held_by_setting_ || is_founding_) return supported();
+  return std::max(replica_->machine().globals().level, base_level);
+}
+
+void levels::add_condition(wire::conditions& all) const {
+  if (!replica_ || (!held_ && !is_held_by_setting_)) return;
+  all.push_back(wire::make_condition(
+      "level_held", "the feature level is held, so an upgrade enables no new features and can be rolled back",
+      is_held_by_setting_ ? "when you no longer need a rollback, remove the setting hold-level, and run coterie "
+                            "cluster level release there"
+                          : "when you no longer need a rollback, run coterie cluster level release there"));
+}
+
 std::vector<level_sighting> levels::sightings() const {
   std::vector<level_sighting> all;
   for (const auto& [id, m] : replica_->machine().members()) {
@@ -42,7 +58,7 @@ std::vector<level_sighting> levels::sightings() const {
     const auto* key = members_.demands_proofs() ? members_.key_of(id) : nullptr;
     all.push_back({&m, std::nullopt, key != nullptr ? *key : public_key{}});
     if (id == ctx_.self) {
-      all.back().says = supported();
+      all.back().says = offered();
     } else if (seen != nullptr && is_living(seen->state)) {
       all.back().says = seen->info.protocol_max;
     }
@@ -74,6 +90,7 @@ result<void> levels::has(feature_level needed, bool& for_good) const {
 void levels::hold(call_id id, bool hold) {
   held_ = hold;
   is_hold_inherited_ = false;
+  is_held_by_setting_ = is_held_by_setting_ && hold;
   ctx_.log(log_level::info, hold ? "the feature level is held: an upgrade enables no new features until it is released"
                                  : "this node no longer holds the feature level");
   disk_.write({mark_level_held(hold)}, true, nobody{});
@@ -83,11 +100,14 @@ void levels::hold(call_id id, bool hold) {
 
 // A leader of 1.3.0 raises the level by what gossip says, and must not override an old hold during a rolling upgrade.
 void levels::announce() {
-  const auto level = is_hold_inherited_ ? replica_->machine().globals().level : supported();
+  const auto level = is_hold_inherited_ ? replica_->machine().globals().level : offered();
   if (level != members_.self().protocol_max) members_.set_protocol(level, ctx_.now);
 }
 
 void levels::on_level() {
+  // Only a founder is a member before any entry has been applied.
+  if (replica_->core().last_index() == log_index(1) && replica_->machine().member(ctx_.self) != nullptr)
+    is_founding_ = true;
   announce();
   for (const auto& [id, m] : replica_->machine().members())
     if (is_set(m.key)) members_.bind(id, m.key);

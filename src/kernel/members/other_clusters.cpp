@@ -112,7 +112,7 @@ std::vector<wire::other_cluster> other_clusters::list() const {
   return r;
 }
 
-// Only an operator knows whether a recovery was a drill, so neither side stops, and both give the same advice.
+// Only an operator knows whether a recovery was a drill, so both sides give the same advice.
 wire::condition other_clusters::describe(const seen& s) const {
   const auto& o = s.what;
   if (s.is_origin || s.is_copy) {

@@ -20,6 +20,7 @@ using import "/clients.capnp".UseCursor;
 using import "/common.capnp".Address;
 using import "/common.capnp".Count;
 using import "/common.capnp".Failure;
+using import "/common.capnp".Id;
 using import "/common.capnp".Item;
 using import "/common.capnp".Pair;
 using import "/jobs.capnp".FinishRun;
@@ -436,6 +437,7 @@ struct Request $C.variant("wire") {
     skipGap @238 :Text $C.name $C.member("journal");
     editInstanceCursor @239 :EditCursor $C.member("edit");
     getCursors @240 :Text $C.name $C.member("journal");
+    resumeCluster @241 :Text $C.name $C.member("id");
   }
 }
 
@@ -543,6 +545,7 @@ struct Status {
   withoutQuorumMs @37 :UInt64;
   conditions @38 :List(HealthCondition) $C.omitEmpty;
   isRestored @39 :Bool;
+  onlyCopySince @40 :Int64;
 }
 
 struct OtherCluster {
@@ -775,6 +778,7 @@ struct Response $C.variant("wire") {
       taken @54 :Int64;
       items @55 :List(Item);
       more @56 :Bool;
+      voters @161 :List(Id) $C.omitEmpty;
     }
     explanation :group {  # explainMember
       who @57 :Member;

@@ -20,6 +20,7 @@ struct snapshot_page {
   wall_time taken;
   std::vector<disk::item> items;
   bool more = false;
+  std::vector<node_id> voters{};  ///< It is empty in snapshots from before version 2.0.0.
 
   static constexpr std::size_t payload_size() { return 0; }
 };

@@ -25,6 +25,7 @@ void snapshot_calls::begin(call_id id, replica& rep) {
   head.index = core.applied();
   head.term = core.term_at(core.applied()).value_or(core.current_term());
   head.taken = ctx_.now.wall;
+  head.voters = core.conf().voters;
   rep.freeze(head.view);
   const auto view = head.view;
   views_[view] = {std::move(head), {}};

@@ -68,6 +68,7 @@ struct Hello {
   placeless @21 :Bool;
   asks @22 :Bool;
   expect @23 :UInt32;  # the expected number of founders; zero = each seed is one founder
+  callee @24 :Seed;    # the sender's member at the address that it dialled; null = none
 }
 
 struct Genesis {

@@ -169,3 +169,28 @@ TEST_CASE("levels: an operator keeps a cluster at its level by one node, until t
   REQUIRE(is<wire::done>(w.ask(1, wire::hold_level{false})));
   REQUIRE(w.run_until([&] { return all_have(w, newest_level); }));
 }
+
+TEST_CASE("levels: the setting holds an existing cluster from the first moment, until a release") {
+  auto o = of_level(base_level);
+  o.hold_level = true;
+  active_nodes w(GENERATE(1U, 3U), o);
+  for (std::size_t i = 0; i < w.size(); ++i) w.exchange(i, newest_level);
+  REQUIRE(w.run_until_active());
+  w.run(10s);
+  CHECK(all_have(w, base_level));
+  const auto conditions = expect<wire::status_info>(w.ask(0, wire::get_status{})).conditions;
+  CHECK(std::ranges::any_of(conditions, [&](const auto& c) { return c.is("level_held") && c.count == w.size(); }));
+  for (std::size_t i = 0; i < w.size(); ++i) REQUIRE(is<wire::done>(w.ask(i, wire::hold_level{false})));
+  CHECK(w.run_until([&] { return all_have(w, newest_level); }));
+}
+
+TEST_CASE("levels: a new cluster ignores the setting, and admits a node that has it") {
+  engine::options o;
+  o.hold_level = true;
+  active_nodes w(GENERATE(1U, 3U), o);
+  CHECK(w.run_until([&] { return all_have(w, newest_level); }, 3s));
+  w.add("late");
+  CHECK(w.run_until_active());
+  w.restart(0);
+  CHECK(w.run_until_active());
+}

@@ -19,6 +19,7 @@ sources = files(
   'failure_modes_test.cpp',
   'forming_test.cpp',
   'founding_test.cpp',
+  'replacement_test.cpp',
   'gate_test.cpp',
   'healer_test.cpp',
   'health_test.cpp',

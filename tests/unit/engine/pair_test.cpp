@@ -354,3 +354,35 @@ TEST_CASE("after a crash of the only voter, the survivor says how to recover and
   REQUIRE(w.run_until_active());
   CHECK(w.condition(w.standby, "sole_voter_down").code.empty());
 }
+
+TEST_CASE("a sole voter reports since when it has had the only copy") {
+  node_pair w(false);
+  const auto since = [&] { return expect<wire::status_info>(w.ask(w.voter, wire::get_status{})).only_copy_since; };
+  const auto began = w.now().wall;
+  SECTION("while its partner is down, also after its own restart") {
+    w.kill(w.standby);
+    w.run(15s);
+    CHECK(since() == wall_time());
+    w.run(10min);
+    w.restart(w.voter);
+    w.run(25s);
+    CHECK(std::chrono::abs(since() - began) < 10s);
+    w.restart(w.standby);
+  }
+  SECTION("while its partner lives but receives no entries") {
+    w.lose = [](std::size_t, std::size_t, const wire::peer_message& m) { return holds_alternative<raft::message>(m); };
+    REQUIRE(w.writes(w.voter));
+    w.run(35s);
+    CHECK(std::chrono::abs(since() - began) < 15s);
+    CHECK_THAT(w.condition(w.voter, "only_copy").summary, ContainsSubstring("the disk of " + w.name(w.voter)));
+    w.lose = nullptr;
+  }
+  SECTION("but not once its partner was removed") {
+    w.kill(w.standby);
+    w.run(30s);
+    CHECK(w.condition(w.voter, "only_copy").subjects == std::vector{w.name(w.voter)});
+    REQUIRE(is<wire::done>(w.ask(w.voter, wire::remove_node{w.name(w.standby)})));
+  }
+  CHECK(w.run_until([&] { return since() == wall_time(); }, 10s));
+  CHECK(w.condition(w.voter, "only_copy").code.empty());
+}

@@ -12,6 +12,7 @@
 #include "services/tokens/protocol.hpp"
 #include "services/transactions/protocol.hpp"
 #include "unit/engine/client_session.hpp"
+#include "unit/engine/copies.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 #include "wire/codec.hpp"
@@ -25,42 +26,11 @@ using Catch::Matchers::ContainsSubstring;
 struct snapshot_world : active_nodes {
   using active_nodes::active_nodes;
 
-  std::vector<disk::item> read_all(std::size_t i, bool stale, wire::snapshot_page& head) {
-    std::vector<disk::item> all;
-    wire::read_snapshot next{0, {}, stale};
-    for (;;) {
-      const auto r = ask(i, next);
-      REQUIRE(r);
-      const auto* page = get_if<wire::snapshot_page>(&*r);
-      REQUIRE(page);
-      if (next.view == 0) head = *page;
-      REQUIRE(page->index == head.index);
-      all.insert(all.end(), page->items.begin(), page->items.end());
-      if (!page->more) return all;
-      next.view = page->view;
-      next.from = all.back().first;
-      next.from.push_back(std::byte{0});
-    }
-  }
   void append(std::size_t i, int count) {
     for (int k = 0; k < count; ++k)
       REQUIRE(is<wire::appended>(ask(i, wire::append_journal{"orders", "", {{"t", std::string(500, 'x')}}})));
   }
 };
-
-/// The disk of the first node of a new cluster that is made of this state.
-memory_disk first_home(const std::vector<disk::item>& items, const engine::new_cluster& c) {
-  std::vector<machine::record> memory;
-  memory_disk disk;
-  disk.install_begin();
-  disk.install_chunk(items);
-  for (const auto& [key, value] : items)
-    if (key < engine::state_memory_end()) memory.push_back(*wire::decode_record(key, value));
-  machine::machine m;
-  m.restore(memory);
-  disk.install_commit(engine::first_node(c, m));
-  return disk;
-}
 
 struct next_cluster : nodes {
   next_cluster(const std::vector<disk::item>& items, const wire::snapshot_page& head, wall_time made) : nodes(1) {
@@ -105,7 +75,7 @@ TEST_CASE("a restored token without a lifetime counts it from the restore") {
   snapshot_world w(1);
   expect<wire::done>(w.ask(0, wire::add_token{{"shop", std::string(64, 'a'), {}, {}, w.now().wall + 1h}}));
   wire::snapshot_page head;
-  auto items = w.read_all(0, false, head);
+  auto items = read_all(w, 0, false, head);
   for (auto& [key, value] : items) {  // This makes it a snapshot from before tokens had lifetimes.
     auto record = wire::decode_record(key, value).value();
     if (auto* token = get_if<machine::token_record>(&record)) token->added = {};
@@ -174,7 +144,7 @@ TEST_CASE("without a majority a snapshot has to be asked for as stale") {
   w.run(3s);
   REQUIRE(refusal(w.ask(0, wire::read_snapshot{})) == errc::no_quorum);
   wire::snapshot_page head;
-  REQUIRE(!w.read_all(0, true, head).empty());
+  REQUIRE(!read_all(w, 0, true, head).empty());
 }
 
 TEST_CASE("a new cluster begins with the state of the old one, and nobody of it") {
@@ -182,7 +152,7 @@ TEST_CASE("a new cluster begins with the state of the old one, and nobody of it"
   w.append(0, 3);
   REQUIRE(is<wire::lock_granted>(w.ask(0, wire::acquire_lock{"index", "", {}})));
   wire::snapshot_page head;
-  const auto items = w.read_all(1, false, head);
+  const auto items = read_all(w, 1, false, head);
 
   const engine::new_cluster c{"default",          7,          node_id{1, 2}, "z",
                               {"10.0.9.9", 7400}, head.index, head.term,     w.now().wall};
@@ -235,7 +205,7 @@ TEST_CASE("a restored cluster gives no number that clients of the one before may
   snapshot_world w(1);
   const numbers first(w);
   wire::snapshot_page head;
-  const auto items = w.read_all(0, false, head);
+  const auto items = read_all(w, 0, false, head);
   for (int i = 0; i < 20; ++i) numbers{w};
   next_cluster next(items, head, w.now().wall);
   REQUIRE(numbers(next).above(numbers(w)));
@@ -249,7 +219,7 @@ TEST_CASE("who has read what a restore took back is told so, however much came s
   snapshot_world w(1);
   const numbers kept(w);
   wire::snapshot_page head;
-  const auto items = w.read_all(0, false, head);
+  const auto items = read_all(w, 0, false, head);
   const numbers lost(w);
   next_cluster next(items, head, w.now().wall);
   const auto read = [&](std::uint64_t after) {
@@ -300,7 +270,7 @@ TEST_CASE("a restored client session cannot be used, and holds its locks for one
   client_session c(old);
   expect<wire::client_lock>(c.write(old, 0, wire::client_acquire{"l", ""}));
   wire::snapshot_page head;
-  const auto items = old.read_all(0, false, head);
+  const auto items = read_all(old, 0, false, head);
   next_cluster w(items, head, old.now().wall);
   CHECK(is<wire::client_gone>(w.ask(0, c.own(wire::client_renew{}))));
   ++c.header.seq;

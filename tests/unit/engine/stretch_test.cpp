@@ -17,7 +17,8 @@ using namespace coterie;
 using namespace coterie::test;
 
 /// A formed, healthy cluster without encryption refuses every request of these types.
-using never_valid = type_list<wire::init_without, wire::discard_record, wire::remove_node, wire::change_keys>;
+using never_valid =
+    type_list<wire::init_without, wire::discard_record, wire::remove_node, wire::change_keys, wire::resume_cluster>;
 
 struct request_type {
   std::string_view name;

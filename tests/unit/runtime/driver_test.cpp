@@ -202,15 +202,16 @@ TEST_CASE("a node whose log lost what was synced does not start, but as a new on
   REQUIRE(refused.error().code == errc::unavailable);
   REQUIRE(refused.error().message.find("has lost writes (corruption in the write-ahead log: record ") !=
           std::string::npos);
-  REQUIRE(refused.error().message.find("start the node with --rejoin") != std::string::npos);
-  auto o = f.alone();
+  CHECK(refused.error().message.find("--rejoin") == std::string::npos);
+  const auto other = started(f.alone("other"));
+  auto o = f.options("a");
+  o.engine.seeds = {other->bound()};
+  CHECK(driver::start(o).error().message.find("start the node with --rejoin") != std::string::npos);
   o.rejoin = true;
-  const auto other = started(o)->self();
-  REQUIRE(other != self);
-  REQUIRE(started(f.alone())->self() == other);
+  CHECK(started(o)->self() != self);
 }
 
-TEST_CASE("a node whose log is damaged below what the tables have comes back as a new one") {
+TEST_CASE("a node whose log is damaged below what the tables have can be recovered") {
   fixture f;
   node_id self;
   {
@@ -235,7 +236,6 @@ TEST_CASE("a node whose log is damaged below what the tables have comes back as 
   REQUIRE_FALSE(refused);
   INFO(refused.error().message);
   CHECK(refused.error().message.find("corruption in the write-ahead log") != std::string::npos);
-  CHECK(refused.error().message.find("start the node with --rejoin") != std::string::npos);
   CHECK(refused.error().message.find("coterie cluster recover --from " + f.alone().home.string()) != std::string::npos);
   // There are no others: what is left are the entries in front of the lost one.
   const auto left =
@@ -250,9 +250,6 @@ TEST_CASE("a node whose log is damaged below what the tables have comes back as 
     CHECK(entries.size() < 20);
     for (std::size_t i = 0; i < entries.size(); ++i) CHECK(entries[i].message == std::to_string(i));
   }
-  auto o = f.alone();
-  o.rejoin = true;
-  CHECK(started(o)->self() != self);
 }
 
 TEST_CASE("exceptions from the callbacks of a driver do not stop its node") {

@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include "base/level.hpp"
 #include "commands.hpp"
 #include "connection/answers.hpp"
 #include "render/documents.hpp"
@@ -150,6 +151,22 @@ int cluster_lead_from(const common& c, std::optional<std::string> zone) {
 }
 
 /// Formation by the operator's word. What that word is has to be seen whatever is asked for.
+int cluster_resume(const common& c, const std::string& id) {
+  auto node = c.connect();
+  const auto s = node.ask(wire::get_status{}, c.patience());
+  if (s.level.supported <= base_level)
+    throw command_error(
+        failed,
+        fmt::format("{} runs version {}, which cannot resume a cluster: use an upgraded node", s.node, s.version),
+        errc::unavailable);
+  node.ask(wire::resume_cluster{id}, c.patience());
+  if (c.as_json)
+    print(json{{"cluster_id", s.id.str()}, {"state", "resumed"}});
+  else
+    print_text(fmt::format("cluster {} serves as soon as it has a quorum\n", s.id.short_str()));
+  return ok;
+}
+
 int cluster_init(const common& c, const cluster_init_options& o) {
   if (o.without.empty() == o.discard.empty())
     throw command_error(wrong_usage,

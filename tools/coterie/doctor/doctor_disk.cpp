@@ -125,9 +125,9 @@ std::optional<finding> contents(const looked_at& l, const fs::path& data) {
   if (std::ifstream note(data / "damaged"); note) {
     std::string what;
     std::getline(note, what);
-    return finding{name, verdict::wrong, "damage was found: " + what,
-                   "start the node with --rejoin to copy the data from its peers; if there are none, see "
-                   "docs/how-to/backup-and-disaster-recovery.md"};
+    return finding{
+        name, verdict::wrong, "damage was found: " + what,
+        "start the node, whose error names the ways back, or see docs/how-to/backup-and-disaster-recovery.md"};
   }
   const auto wal = data / "db" / "wal";
   if (!fs::exists(data / "db", ec)) {

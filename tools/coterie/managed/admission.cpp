@@ -190,7 +190,9 @@ std::optional<json> admission::check() {
   const auto node = ask_running_node(wanted);
   if (!node || node->status.state == wire::node_phase::stopping) return std::nullopt;
   const auto& [s, members, process] = *node;
-  const bool is_alone = members.size() == 1 && (s.id ? s.quorum_size == 1 : wanted.seeds.empty());
+  // A replaced node gets no quorum until an operator resumes it, for which it has to keep running.
+  const bool is_replaced = std::ranges::any_of(s.conditions, [](const auto& c) { return c.is("cluster_replaced"); });
+  const bool is_alone = !is_replaced && members.size() == 1 && (s.id ? s.quorum_size == 1 : wanted.seeds.empty());
   if (is_alone && !(s.quorum && s.has_recovered)) return std::nullopt;
   // The first node of a restored or recovered cluster is alone on purpose, whatever its seeds are.
   if (is_alone && !s.is_restored && !wanted.seeds.empty() && !wanted.rejoin) {

@@ -192,6 +192,12 @@ class cluster_words : word_group {
             "Use 'hold' to keep a new version's features disabled, so that you can still roll back an upgrade. Use "
             "'release' to let the cluster enable them once all nodes are upgraded")
         ->check(CLI::IsMember({"hold", "release"}));
+    add(g, "resume", "Let a cluster serve again after it has stopped for a restored or recovered copy of itself",
+        [this] { return cluster_resume(c, text_); })
+        ->add_option("ID", text_,
+                     "The id of the cluster to resume, or its first four digits. Stop the other cluster first, or both "
+                     "will grant the same locks")
+        ->required();
     add(g, "verify", "Check that all members have the same data", [this] { return cluster_verify(c); });
     auto* s = add(g, "snapshot", "Back up the cluster's replicated state to a snapshot file",
                   [this] { return cluster_snapshot(c, backup_); });
