@@ -23,6 +23,7 @@ sources = files(
   'commands/backup.cpp',
   'commands/cluster.cpp',
   'commands/crontab.cpp',
+  'commands/crontab_runner.cpp',
   'commands/dashboard.cpp',
   'commands/dev.cpp',
   'commands/events.cpp',

@@ -23,7 +23,7 @@ namespace coterie::command {
 namespace {
 
 constexpr std::string_view blanks = " \t\r\f\v";
-constexpr std::size_t longest_command = 65'000;  // a job's parameters have 64 KiB
+constexpr std::size_t longest_command = 65'000;  // Linux limits each argument and variable to 128 KiB.
 constexpr unsigned longest_delay = 24 * 60;
 
 /// `words` have blanks between them and around them.
@@ -270,7 +270,11 @@ class crontab_reader {
       refuse_line(fmt::format("with the settings above it, the command has {} bytes, but the limit is {}: use a script",
                               job.command.size(), longest_command));
     const auto said = fmt::format("{}\n{}\n{}", job.schedule, job.user, without_blanks(line));
-    job.id = fmt::format("cron.{}.{:08x}", program_in(what.command), hash64(said) >> 32);
+    job.script = what.command;
+    job.input = what.input;
+    job.program = program_in(what.command);
+    job.variables = settings_;
+    job.id = fmt::format("cron.{}.{:08x}", job.program, hash64(said) >> 32);
     if (foreign_shell_ != 0)
       ++left_out_;
     else

@@ -4,6 +4,8 @@
 
 #include <chrono>
 #include <cstddef>
+#include <functional>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -17,7 +19,10 @@ struct crontab_job {
   std::string zone;      ///< of CRON_TZ; empty = none is named
   std::string user;      ///< of a system's crontab
   std::string command;   ///< for `sh -c`, with the settings above it and its standard input
-  std::chrono::minutes delay{0};  ///< of RANDOM_DELAY: it begins up to so much later
+  std::chrono::minutes delay{0};                              ///< of RANDOM_DELAY: it begins up to so much later
+  std::string script, input;                                  ///< The line's own command, and its standard input.
+  std::string program;                                        ///< The name of the program that the script is about.
+  std::map<std::string, std::string, std::less<>> variables;  ///< The settings above the line.
 };
 
 struct crontab_remark {

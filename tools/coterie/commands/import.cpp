@@ -1,5 +1,6 @@
 // Jobs out of a crontab: `coterie job import`.
 #include <algorithm>
+#include <array>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -15,7 +16,10 @@
 
 #include "commands.hpp"
 #include "commands/crontab.hpp"
+#include "commands/crontab_runner.hpp"
 #include "commands/job_arguments.hpp"
+#include "machine/check.hpp"
+#include "secure/keyring.hpp"
 #include "services/jobs/protocol.hpp"
 #include "shell/deferred_signals.hpp"
 #include "shell/local_times.hpp"
@@ -85,13 +89,15 @@ usual_zone zone_for(const std::string& said) {
 
 struct imported_job {
   std::size_t line = 0;
-  std::string id, user;
+  std::string id;
+  const crontab_job* source = nullptr;
   machine::job_config config;
   std::optional<wall_time> next;
   std::string result;  ///< added, replaced, unchanged, kept (with other settings), refused; empty = nothing was done
 };
+using batch_of_jobs = std::vector<imported_job*>;
 
-/// Those whose zone this machine does not know are among the problems then.
+/// Reports a line as a problem if this machine does not know its zone, or if its runner's name is invalid.
 std::vector<imported_job> jobs_of(crontab& tab, const job_import_options& o, const std::string& zone) {
   std::map<std::string, result<calendar::zone_rules>> zones;
   std::vector<imported_job> all;
@@ -104,12 +110,16 @@ std::vector<imported_job> jobs_of(crontab& tab, const job_import_options& o, con
       tab.problems.push_back({from.line, rules->second.error().message});
       continue;
     }
-    auto& job = all.emplace_back(imported_job{from.line, o.id_prefix + from.id, from.user, {}, {}, {}});
-    job.config.runner = o.runner + (from.user.empty() ? "" : "-" + from.user);
+    auto runner = runner_name(o.runner, from);
+    if (const auto valid = machine::check_name("runner", runner); !valid) {
+      tab.problems.push_back({from.line, valid.error().message});
+      continue;
+    }
+    auto& job = all.emplace_back(imported_job{from.line, o.id_prefix + from.id, &from, {}, {}, {}});
+    job.config.runner = std::move(runner);
     auto& when = job.config.when.emplace<0>();
     when.expression = from.schedule;
     when.zone = rules->second->name;
-    job.config.params["command"] = machine::job_param(from.command);
     job.config.jitter = from.delay;
     job.next = calendar::next_after(when, now, now, *rules->second);
   }
@@ -118,71 +128,143 @@ std::vector<imported_job> jobs_of(crontab& tab, const job_import_options& o, con
   return all;
 }
 
-/// Asks the node about each, some at a time; `take` gets the answer, which may be a failure.
-template <class Make, class Take>
-void ask_each(client& node, const deferred_signals& signals, const std::vector<imported_job*>& jobs, ms patience,
-              Make make, Take take) {
-  for (std::size_t begin = 0; begin < jobs.size(); begin += jobs_at_a_time) {
-    signals.check();
-    std::map<std::uint64_t, imported_job*> waiting;
-    for (std::size_t i = begin; i < std::min(begin + jobs_at_a_time, jobs.size()); ++i)
-      waiting[node.queue(make(*jobs[i]), patience)] = jobs[i];
-    node.flush();
-    const auto until = in(patience + ms(1'000));
-    while (!waiting.empty()) {
-      auto answer = node.next(until);
-      if (!answer)
-        throw command_error(unknown_outcome, fmt::format("no answer within {} ms, so the outcome is unknown: see "
-                                                         "coterie status, or wait longer with --timeout",
-                                                         patience.count()));
-      if (const auto job = waiting.extract(answer->call)) take(*job.mapped(), std::move(answer->what));
-    }
+std::string difference_of(const machine::job_config& existing, const machine::job_config& wanted) {
+  if (existing.params.contains("command")) return "has its command in a parameter instead of in its runner";
+  if (!is_same_command(existing.runner, wanted.runner)) return "has another command or other variables";
+  return fmt::format("differs in {}", fmt::join(differing_options(existing, wanted), ", "));
+}
+
+/// Sends the jobs to a node, and sets their results.
+class job_importer {
+ public:
+  job_importer(client& node, const deferred_signals& signals, ms patience, crontab& tab)
+      : node_(node), signals_(signals), patience_(patience), tab_(tab) {}
+
+  void run(const batch_of_jobs& jobs, bool replace) {
+    batch_of_jobs same_runner, new_runner;
+    ask_each(
+        add(jobs, false),
+        [](const imported_job& job) {
+          return wire::list_jobs{job.id, ""};
+        },
+        [&](imported_job& job, const wire::job_list& found) {
+          const auto& existing = found.jobs.at(0).job.config;
+          if (differing_options(existing, job.config).empty())
+            job.result = "unchanged";
+          else if (!replace)
+            keep(job, "already exists, and " + difference_of(existing, job.config));
+          else
+            (existing.runner == job.config.runner ? same_runner : new_runner).push_back(&job);
+        });
+    for (const auto& ready : {same_runner, with_active_runner(new_runner)})
+      for (auto* job : add(ready, true)) job->result = "unchanged";
   }
-}
 
-/// What is no job's fault ends it all.
-void refuse_job(imported_job& job, const failure& why, crontab& tab) {
-  if (status_of(why.code) != failed) raise(why);
-  job.result = "refused";
-  tab.problems.push_back({job.line, why.message});
-}
+ private:
+  /// Returns the jobs that the node has left as they were.
+  batch_of_jobs add(const batch_of_jobs& jobs, bool replace) {
+    batch_of_jobs existing;
+    ask_each(
+        jobs, [&](const imported_job& job) { return request(job.id, job.config, replace); },
+        [&](imported_job& job, const wire::job_added& added) {
+          if (!added.changed) return existing.push_back(&job);
+          job.result = added.version > 1 ? "replaced" : "added";
+        });
+    return existing;
+  }
 
-/// Sets the result of a job whose id was taken. The parameter `command` includes the crontab's variables.
-void compare_job(imported_job& job, const machine::job_config& existing, crontab& tab) {
-  const auto options = differing_options(existing, job.config);
-  job.result = options.empty() ? "unchanged" : "kept";
-  if (options.empty()) return;
-  const auto difference = existing.params != job.config.params ? std::string("has another command or other variables")
-                                                               : fmt::format("differs in {}", fmt::join(options, ", "));
-  tab.problems.push_back({job.line, fmt::format("the job {} already exists, and {}", job.id, difference)});
-}
+  /// Returns the jobs whose runner an active node has, and keeps the others. A cluster reports that only for the
+  /// runner of a job, so this adds a probe that never runs. If the import is interrupted, the probe expires.
+  batch_of_jobs with_active_runner(const batch_of_jobs& jobs) {
+    std::array<std::byte, 4> unique{};
+    secure::fill_random(unique);
+    const auto probe_of = [&](const imported_job& job) { return fmt::format("{}.probe-{}", job.id, to_hex(unique)); };
+    const auto add_probe = [&](const imported_job& job) {
+      machine::job_config probe;
+      probe.runner = job.config.runner;
+      auto& never = probe.when.emplace<0>();
+      never.expression = "0 0 0 1 1 ? 1970";
+      never.zone = "UTC";
+      probe.keep = std::chrono::minutes(10);
+      return request(probe_of(job), probe, false);
+    };
+    batch_of_jobs probed, active;
+    ask_each(jobs, add_probe, [&](imported_job& job, const wire::job_added&) { probed.push_back(&job); });
+    ask_each(
+        probed,
+        [&](const imported_job& job) {
+          return wire::list_jobs{probe_of(job), ""};
+        },
+        [&](imported_job& job, const wire::job_list& found) {
+          if (found.jobs.at(0).runnable) return active.push_back(&job);
+          keep(job, "was not replaced, because no active node has the runner " + job.config.runner);
+        });
+    ask_each(
+        probed, [&](const imported_job& job) { return wire::remove_job{probe_of(job)}; },
+        [](imported_job&, const wire::done&) {});
+    return active;
+  }
 
-void add_jobs(client node, std::vector<imported_job>& all, bool replace, ms patience, crontab& tab) {
-  std::vector<imported_job*> jobs, existing;
-  for (auto& job : all) jobs.push_back(&job);
-  const auto request = [&](const imported_job& job) {
+  static wire::add_job request(const std::string& id, const machine::job_config& config, bool replace) {
     machine::schedule_job r;
-    r.id = job.id;
-    r.config = job.config;
+    r.id = id;
+    r.config = config;
     r.replace = replace;
     return wire::add_job{std::move(r)};
-  };
-  const auto take = [&](imported_job& job, const wire::response& answer) {
-    if (const auto* why = get_if<failure>(&answer)) return refuse_job(job, *why, tab);
-    const auto added = client::expect<wire::job_added>(answer);
-    if (!added.changed && !replace) return existing.push_back(&job);
-    job.result = !added.changed ? "unchanged" : added.version > 1 ? "replaced" : "added";
-  };
-  const auto look_up = [](const imported_job& job) { return wire::list_jobs{job.id, ""}; };
-  const auto compare = [&](imported_job& job, const wire::response& answer) {
-    if (const auto* why = get_if<failure>(&answer)) return refuse_job(job, *why, tab);
-    compare_job(job, client::expect<wire::job_list>(answer).jobs.at(0).job.config, tab);
-  };
+  }
+
+  void keep(imported_job& job, const std::string& why) {
+    job.result = "kept";
+    tab_.problems.push_back({job.line, fmt::format("the job {} {}", job.id, why)});
+  }
+
+  /// Throws a failure that is not the job's fault.
+  void refuse(imported_job& job, const failure& why) {
+    if (status_of(why.code) != failed) raise(why);
+    job.result = "refused";
+    tab_.problems.push_back({job.line, why.message});
+  }
+
+  /// Sends a request for each job, several at a time, and passes each successful response to `take`.
+  template <class Make, class Take>
+  void ask_each(const batch_of_jobs& jobs, Make make, Take take) {
+    using response_type = typename decltype(make(*jobs.front()))::response_type;
+    for (std::size_t begin = 0; begin < jobs.size(); begin += jobs_at_a_time) {
+      signals_.check();
+      std::map<std::uint64_t, imported_job*> waiting;
+      for (std::size_t i = begin; i < std::min(begin + jobs_at_a_time, jobs.size()); ++i)
+        waiting[node_.queue(make(*jobs[i]), patience_)] = jobs[i];
+      node_.flush();
+      const auto until = in(patience_ + ms(1'000));
+      while (!waiting.empty()) {
+        auto answer = node_.next(until);
+        if (!answer)
+          throw command_error(unknown_outcome, fmt::format("no answer within {} ms, so the outcome is unknown: see "
+                                                           "coterie status, or wait longer with --timeout",
+                                                           patience_.count()));
+        const auto job = waiting.extract(answer->call);
+        if (!job) continue;
+        if (const auto* why = get_if<failure>(&answer->what))
+          refuse(*job.mapped(), *why);
+        else
+          take(*job.mapped(), client::expect<response_type>(std::move(answer->what)));
+      }
+    }
+  }
+
+  client& node_;
+  const deferred_signals& signals_;
+  const ms patience_;
+  crontab& tab_;
+};
+
+void add_jobs(client node, std::vector<imported_job>& all, bool replace, ms patience, crontab& tab) {
+  batch_of_jobs jobs;
+  for (auto& job : all) jobs.push_back(&job);
   const deferred_signals signals;
   node.interrupt_by(signals.fd());
   try {
-    ask_each(node, signals, jobs, patience, request, take);
-    ask_each(node, signals, existing, patience, look_up, compare);
+    job_importer(node, signals, patience, tab).run(jobs, replace);
     signals.check();
   } catch (const command_error& e) {
     const auto done = std::count_if(all.begin(), all.end(), [](const auto& job) { return !job.result.empty(); });
@@ -203,19 +285,12 @@ void say(const std::string& file, const std::vector<crontab_remark>& remarks) {
 
 /// The runners of these, for the TOML file of a node.
 std::string settings_for(const std::vector<imported_job>& jobs) {
-  std::map<std::string, std::string> runners;  // with their users
-  for (const auto& job : jobs) runners.emplace(job.config.runner, job.user);
   std::string text =
-      "# Add this to the TOML file of each node that should run these jobs. Anyone who can add jobs to the cluster can "
-      "then\n# run any command there, with the permissions of `user`, or of the node if that is not set.\n";
-  for (const auto& [name, user] : runners) {
-    const bool plain =
-        name.find_first_not_of("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-") == name.npos;
-    text += fmt::format("[runner.{}]\ncommand = [\"sh\", \"-c\", 'eval \"$COTERIE_PARAM_command\"']\n",
-                        plain ? name : json(name).dump());
-    if (!user.empty()) text += fmt::format("user = {}\n", json(user).dump());
-    text += "directory = \"~\"\n";
-  }
+      "# Add these runners to the TOML file of each node that should run the jobs, unless it has them, and reload\n"
+      "# the node with SIGHUP. If `env` has secrets, let only the node's user read that file.\n";
+  std::set<std::string_view> printed;
+  for (const auto& job : jobs)
+    if (printed.insert(job.config.runner).second) text += "\n" + runner_toml(job.config.runner, *job.source);
   return text;
 }
 
@@ -232,7 +307,7 @@ json document_of(const imported_job& job) {
           {"runner", job.config.runner},
           {"schedule", when.expression},
           {"zone", when.zone},
-          {"command", std::get<std::string>(std::get<machine::job_param>(job.config.params.at("command")))},
+          {"command", job.source->command},
           {"jitter_ms", job.config.jitter.count()},
           {"next", json_of(job.next)},
           {"result", or_null(job.result)}};
@@ -245,7 +320,7 @@ std::string summary_of(const std::vector<imported_job>& jobs) {
     const auto n = std::count_if(jobs.begin(), jobs.end(), [&](const auto& job) { return job.result == word; });
     if (n == 0) continue;
     text += fmt::format("{}{} {}", std::exchange(before, ", "), n, word);
-    if (word == "kept") text += " with other settings (--replace changes that)";
+    if (word == "kept") text += " with other settings";
   }
   return text + (*before == ':' ? ": none added" : "");
 }
@@ -298,11 +373,18 @@ int job_import(const common& c, const job_import_options& o) {
   if (refused && !o.dry_run)
     throw command_error(failed,
                         "nothing was added: correct the reported lines, or leave them out with --skip-problems");
-  if (const auto n = std::ranges::count(jobs, "kept", &imported_job::result); n > 0)
+  const auto kept = std::ranges::count(jobs, "kept", &imported_job::result);
+  const auto lines = kept == 1 ? std::string("1 line was") : fmt::format("{} lines were", kept);
+  if (kept > 0 && o.replace)
+    throw command_error(failed, fmt::format("{} not imported, so that the existing jobs keep running: add the printed "
+                                            "runners to a node's configuration file, reload that node with SIGHUP, "
+                                            "and repeat this import",
+                                            lines));
+  if (kept > 0)
     throw command_error(
         failed, fmt::format("{} not imported, because other jobs have the same ids: use --replace to overwrite those. "
                             "To keep both, remove any jobs that this import added, and repeat it with --id-prefix",
-                            n == 1 ? std::string("1 line was") : fmt::format("{} lines were", n)));
+                            lines));
   return refused || tab.problems.size() > told ? failed : ok;
 }
 

@@ -137,8 +137,8 @@ class job_words : word_group {
                 "Read the file as a system crontab, which has a user name on each line; this is automatic for "
                 "/etc/crontab and files in /etc/cron.d");
     i->add_option("--runner", import_.runner,
-                  "Name the runner (the entry in a node's configuration file) that executes the imported jobs. A "
-                  "system crontab gets one runner per user, called NAME-USER")
+                  "Begin the names of the runners with this text. Each line gets a runner (an entry in a node's "
+                  "configuration file) that is named after its user, command and variables")
         ->type_name("NAME")
         ->capture_default_str();
     i->add_option("--zone", import_.zone,
@@ -149,7 +149,9 @@ class job_words : word_group {
                   "Put this text, e.g. 'shop.', before each job's ID, so that equal lines of different crontabs become "
                   "separate jobs")
         ->type_name("PREFIX");
-    i->add_flag("--replace", import_.replace, "Replace existing jobs that have the same IDs but different settings");
+    i->add_flag("--replace", import_.replace,
+                "Replace existing jobs that have the same IDs but different settings. A job that needs a new runner is "
+                "replaced only if an active node has that runner");
     i->add_flag("--dry-run", import_.dry_run, "Print the jobs without adding them; needs no running node");
     i->add_flag("--skip-problems", import_.skip_problems,
                 "Skip lines that cannot be imported; by default, one such line cancels the whole import");
