@@ -18,6 +18,13 @@ SETTINGS = """
 [runner.who]
 command = ["sh", "-c", "echo $(id -un) $(id -gn) $(id -Gn) $HOME $USER $LOGNAME"]
 user = "nobody"
+[runner.variables]
+command = ["sh", "-c", "echo ${SECRET-unset} ${LC_SECRET-unset} $TZ $LC_TIME $SHELL $OWN $COTERIE_JOB ${PATH##*:}"]
+user = "nobody"
+env = {OWN = "own"}
+[runner.same-user]
+command = ["sh", "-c", "echo $SECRET"]
+user = "root"
 [runner.where]
 command = ["pwd"]
 user = "nobody"
@@ -76,6 +83,8 @@ def results(c, folder):
     home = os.path.expanduser("~nobody")
     for runner, wanted in {
             "who": ("success", f"nobody {groups.split()[0]} {groups} {home} nobody nobody"),
+            "variables": ("success", "unset unset Asia/Tokyo C /bin/sh own variables /of-the-node"),
+            "same-user": ("success", "secret"),
             "where": ("success", f"{folder}/there"),
             "home": ("success", f"{os.environ['HOME']} {os.environ['HOME']}"),
             "own-home": ("success", "/srv"),
@@ -164,6 +173,7 @@ def main():
     with workspace(prefix="coterie-runners-") as folder:
         folder = pathlib.Path(folder)
         c = cluster(folder, "a", prepare(folder))
+        c.inside = ["env", "SECRET=secret", "LC_SECRET=secret", "TZ=Asia/Tokyo", "LC_TIME=C", f"PATH={os.environ['PATH']}:/of-the-node"]
         c.start("a", "--bootstrap", "single")
         try:
             check("a node", eventually(lambda: c.run("a", "status", "--ready")[0] == 0))

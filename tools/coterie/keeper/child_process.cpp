@@ -1,6 +1,7 @@
 #include "keeper/child_process.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <csignal>
 
@@ -32,13 +33,24 @@ std::optional<command_error> start_error_of(const start_failure& f, const spawn_
       fmt::format("cannot run {} ({}): check the path and its permissions", o.command.front(), reason(f.error)));
 }
 
+/// Any variable may be a secret of this process's user, so another user gets only the search path, time zone and
+/// locale.
+bool is_inherited(std::string_view name, const spawn_options& o) {
+  if (!is_other_user(o.user)) return std::ranges::count(o.not_inherited, name) == 0;
+  constexpr std::array shared{"PATH",         "TZ",          "LANG",     "LANGUAGE",          "LC_ALL",
+                              "LC_ADDRESS",   "LC_COLLATE",  "LC_CTYPE", "LC_IDENTIFICATION", "LC_MEASUREMENT",
+                              "LC_MESSAGES",  "LC_MONETARY", "LC_NAME",  "LC_NUMERIC",        "LC_PAPER",
+                              "LC_TELEPHONE", "LC_TIME"};
+  return std::ranges::count(shared, name) > 0;
+}
+
 std::vector<std::string> environment_of(const spawn_options& o) {
   std::vector<std::string> r;
   for (char** e = environ; *e != nullptr; ++e) {
     const std::string_view variable(*e), name = variable.substr(0, variable.find('='));
     const bool replaced =
         name == group_variable || std::ranges::any_of(o.environment, [&](const auto& v) { return v.first == name; });
-    if (!replaced && std::ranges::count(o.not_inherited, name) == 0) r.emplace_back(variable);
+    if (!replaced && is_inherited(name, o)) r.emplace_back(variable);
   }
   for (const auto& [k, v] : o.environment) r.push_back(k + "=" + v);
   return r;

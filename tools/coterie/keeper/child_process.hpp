@@ -18,7 +18,7 @@ struct spawn_options {
   std::vector<std::string> command;
   std::vector<std::pair<std::string, std::string>> environment{};  ///< These are added to the inherited variables.
   int input = -1, output = -1, error = -1;                         ///< With -1, the command inherits the descriptor.
-  std::optional<account> user{};
+  std::optional<account> user{};  ///< Another user inherits only PATH, TZ and the locale.
   std::string directory{};
   std::vector<std::string> not_inherited{};  ///< Variables of this process that the command does not receive.
   std::optional<caller_info> shares_terminal_with{};

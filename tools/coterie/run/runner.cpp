@@ -84,6 +84,7 @@ class command_run {
   std::vector<std::pair<std::string, std::string>> environment(const std::optional<account>& user) const {
     std::map<std::string, std::string> e;
     if (user) e = {{"HOME", user->home}, {"LOGNAME", user->name}, {"USER", user->name}};
+    if (is_other_user(user)) e["SHELL"] = "/bin/sh";  // cron does the same.
     for (const auto& [k, v] : opt_.environment) e[k] = v;
     e["COTERIE_JOB"] = run_.job;
     e["COTERIE_SCHEDULED"] = rfc3339(run_.scheduled);

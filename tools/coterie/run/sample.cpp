@@ -26,7 +26,7 @@ constexpr std::string_view sample_runner = R"(
 # Run this program with these arguments. They are not interpreted by a shell.
 #command = ["/usr/local/bin/backup", "--full"]
 # Run with this user's permissions, groups and HOME. Default: the node's user. Only a node that runs
-# as root can switch to another user.
+# as root can switch to another user, who inherits only PATH, TZ and the locale from the node.
 #user = "coterie"
 # Start in this directory; ~ is the user's home directory. Default: the node's working directory.
 #directory = "/srv"

@@ -25,6 +25,8 @@ std::optional<std::string> registered_name(uid_t id) {
 
 std::string user_name(uid_t id) { return registered_name(id).value_or(fmt::format("user {}", id)); }
 
+bool is_other_user(const std::optional<account>& a) { return a && a->user != ::geteuid(); }
+
 account account_of_owner(const struct stat& file) {
   const auto name = registered_name(file.st_uid);
   return name ? account_to_run_as(*name) : account{user_name(file.st_uid), "/", file.st_uid, file.st_gid, {}};

@@ -1,6 +1,7 @@
 // Users of this machine, as those whose rights a command has. Knows the system's user database, not what runs.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,6 +20,9 @@ struct account {
 /// Throws command_error when there is no such user, or when this process can't start commands as that user.
 /// Thread-safe.
 account account_to_run_as(const std::string& name);
+
+/// Returns true if there is an account, and it is not the one that this process runs as.
+bool is_other_user(const std::optional<account>&);
 
 /// Returns the owner of a file. A user that the system does not list gets the file's group, and the home directory /.
 account account_of_owner(const struct stat&);
