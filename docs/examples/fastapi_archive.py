@@ -1,5 +1,6 @@
 """A FastAPI application whose tasks compress documents and upload them to ARCHIVE_URL.
 
+    export COTERIE_DEVELOPMENT=1
     uvicorn fastapi_archive:app
     coterie-worker fastapi_archive
 """

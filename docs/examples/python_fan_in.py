@@ -1,5 +1,6 @@
 """Runs one child task for each file, and then one report (fan-out and fan-in, or a Celery chord).
 
+    export COTERIE_DEVELOPMENT=1
     coterie-worker python_fan_in &
     python3 python_fan_in.py FILE...
 

@@ -191,7 +191,8 @@ def run_tests(nodes: tested, jar: pathlib.Path, classes: list[str]) -> None:
 
 def run_examples(folder: pathlib.Path, jar: pathlib.Path) -> None:
     for example, says in (("Hello", "hello with fencing token"), ("Examples", "leads 3 members")):
-        good, out = run("java", *QUICK, "-cp", f"{jar}:{folder / 'classes'}", example, cwd=folder, COTERIE_API=",".join(str(folder / node) for node in "abc"))
+        good, out = run("java", *QUICK, "-cp", f"{jar}:{folder / 'classes'}", example, cwd=folder, COTERIE_DEVELOPMENT="1",
+                        COTERIE_API=",".join(str(folder / node) for node in "abc"))
         check(f"the README's {example} runs", good and says in out, out)
         if TIMING:  # Nodes and clients rightly warn about a pause.
             check("it logs no warning", all("this is a development node" in line for line in out.splitlines() if "WARNING" in line), out)

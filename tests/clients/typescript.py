@@ -135,7 +135,7 @@ def examples(build: pathlib.Path, user: pathlib.Path) -> None:
     if not say("they compile", *run(user, "nice", build / "node_modules/.bin/tsc", *options, "--skipDefaultLibCheck", *user.glob("*.mts"))):
         return
     for number, (_, printed) in enumerate(found, 1):
-        good, seen = run(user, NODE, f"example{number}.mjs", XDG_STATE_HOME=str(user), XDG_RUNTIME_DIR=str(user))
+        good, seen = run(user, NODE, f"example{number}.mjs", COTERIE_DEVELOPMENT="1", XDG_STATE_HOME=str(user), XDG_RUNTIME_DIR=str(user))
         say(f"example {number} prints that", good and re.sub(r"(?m)^coterie: warn: .*\n", "", seen) == printed, seen)
 
 

@@ -128,12 +128,12 @@ def install_jars(folder: pathlib.Path) -> pathlib.Path:
 
 
 def check_worker(what: str, project: pathlib.Path, worker: str, add: str) -> None:
-    """Runs the two commands with nothing but Java on the PATH, and without coterie's variables."""
+    """Runs the two commands with nothing but Java on the PATH, and only the variables that they set themselves."""
     home = pathlib.Path(tempfile.mkdtemp(dir=project.parent))
     (home / "java").symlink_to(shutil.which("java") or "java")
     environment = {"PATH": str(home), "HOME": str(home), "XDG_RUNTIME_DIR": str(home), "JDK_JAVA_OPTIONS": " ".join(QUICK)}
     log = home / "log"
-    with log.open("w") as output, subprocess.Popen(f"exec {worker}", shell=True, cwd=project, env=environment, stdout=output, stderr=output) as process:
+    with log.open("w") as output, subprocess.Popen(f"exec /usr/bin/env {worker}", shell=True, cwd=project, env=environment, stdout=output, stderr=output) as process:
         def prints(text: str) -> bool:
             return text in eventually(log.read_text, lambda logged: text in logged or process.poll() is not None)
 
@@ -149,8 +149,10 @@ def check_worker(what: str, project: pathlib.Path, worker: str, add: str) -> Non
 
 
 def guide_commands() -> list[str]:
-    block = re.findall(r"```sh\n(.*Mailer.java\n.*)\n```", PAGE.read_text())[0]
-    return list(block.replace("x86_64", os.uname().machine).splitlines())
+    """Returns the worker's command, after the variable that the guide exports, and the producer's command."""
+    block = re.findall(r"```sh\nexport (.*\n.*Mailer.java\n.*)\n```", PAGE.read_text())[0]
+    variable, worker, add = block.replace("x86_64", os.uname().machine).splitlines()
+    return [f"{variable} {worker}", add]
 
 
 def shade(project: pathlib.Path, jars: list[pathlib.Path]) -> pathlib.Path:
@@ -183,9 +185,9 @@ def check_shaded(project: pathlib.Path) -> None:
         classes = [name.removesuffix(".class") for name in jar.namelist() if name.endswith(".class")]
     same("the only string that it changes is a class name",
          re.findall(r"= String .*// (.*vendor.moved.*)", run("javap", "-v", "-cp", whole, *classes)[1]), ["vendor.moved.bin.Program"])
-    add = guide_commands()[1]
-    check_worker("the relocated worker runs", project, f"java -cp {whole} Mailer", add)
-    check_worker("it also finds a program that is not relocated", project, f"java -cp {shade(project, jars)}:{program} Mailer", add)
+    java, add = "COTERIE_DEVELOPMENT=1 java", guide_commands()[1]
+    check_worker("the relocated worker runs", project, f"{java} -cp {whole} Mailer", add)
+    check_worker("it also finds a program that is not relocated", project, f"{java} -cp {shade(project, jars)}:{program} Mailer", add)
 
 
 def main() -> None:

@@ -60,7 +60,7 @@ def development_node(folder):
     folder.mkdir()
     absent = subprocess.run([COTERIE, "dashboard", "--node", folder], capture_output=True, text=True)
     check("without a node, the command says so", absent.returncode != 0 and "is it running?" in absent.stderr, absent.stderr)
-    application = Application(TIMERS, cwd=folder, environment={"XDG_STATE_HOME": str(folder / "state")})
+    application = Application({**TIMERS, "development": True}, cwd=folder, environment={"XDG_STATE_HOME": str(folder / "state")})
     same("the development node starts", application.outcome().get("type"), "ready")
     coterie("status", "--ready", "--wait", CLI_TIMEOUT)
     opener, opened = folder / "opener", folder / "opened"

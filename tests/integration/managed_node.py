@@ -23,7 +23,19 @@ def development(folder):
     (folder / "shop/src").mkdir(parents=True)
     (folder / "shop/package.json").touch()
     environment = {"XDG_STATE_HOME": str(folder / "state"), "COTERIE_NODE_SESSION_TTL": TIMERS["session_ttl"]}
-    first, second = (Application({}, environment=environment, cwd=folder / d) for d in ("shop", "shop/src"))
+
+    def start(settings: dict[str, object], variable: str, directory: str = "shop") -> Application:
+        return Application(settings, environment={**environment, "COTERIE_DEVELOPMENT": variable}, cwd=folder / directory)
+
+    for variable in ("", "0"):
+        refused = start({}, variable).outcome()
+        check(f"with COTERIE_DEVELOPMENT={variable}, the error names both choices", refused.get("code") == "bad_argument"
+              and "set data to" in refused["message"] and refused["message"].endswith("COTERIE_DEVELOPMENT=1, or set development to true"), refused)
+    for settings, variable, cause in [({"development": False}, "1", "development is false"), ({}, "maybe", "COTERIE_DEVELOPMENT must be")]:
+        refused = start(settings, variable).outcome()
+        check(f"it reports: {cause}", cause in refused.get("message", ""), refused)
+    check("a refusal creates nothing", not (folder / "state").exists())
+    first, second = start({}, "1"), start({"development": True}, "0", "shop/src")
     ready = first.outcome()
     check("a project has one development node", ready.get("development") and ready == second.outcome(), [first.lines, second.lines])
     check("its data is outside the project", ready["data"].startswith(f"{folder}/state/coterie/shop-"), ready)
@@ -33,6 +45,8 @@ def development(folder):
     check("it outlives one of its processes", alive(ready["pid"]))
     second.close()
     check("the last process waits until it has stopped", second.logged("stopping: no application") and not cli(ready["data"], "status"), second.lines)
+    refused = start({}, "").outcome()
+    check("the error names the project's development data", refused.get("message", "").endswith(f"data in {ready['data']}"), refused)
 
 
 def racing_and_crashing(folder):
@@ -131,22 +145,11 @@ def external(folder):
 
 
 def production_and_development(folder):
-    (folder / "shop/scripts").mkdir(parents=True)
-    (folder / "shop/manage.py").touch()
-    (folder / "shop/scripts/import.py").touch()
-    (folder / "blog").mkdir()
-    home = {"HOME": str(folder), "XDG_STATE_HOME": ""}
-    web = Application(single(folder / "data"), cwd=folder / "shop")
-    web.ready()
+    web = Application(single(folder / "data"), environment={"COTERIE_DEVELOPMENT": "1"})
+    ready = web.ready()
+    same("data overrides the variable", (ready["data"], ready["development"]), (str(folder / "data"), False))
     check("a node without a key gets a warning", web.logged("has no cluster key"), web.lines)
-    caller = f"COTERIE_CALLER={folder}/shop/scripts/import.py"
-    for how, options in {"in the project": {"cwd": folder / "shop/scripts", "environment": home},
-                         "with env -i": {"cwd": folder / "shop", "command": ["env", "-i", COTERIE]},
-                         "from /": {"cwd": "/", "command": ["env", "-i", f"HOME={folder}", caller, COTERIE]}}.items():
-        refused = Application({}, **options).outcome()
-        check(f"no development node starts beside production {how}", f"{folder}/shop runs a node with data" in refused.get("message", ""), refused)
-    check("another project is not affected", Application({}, cwd=folder / "blog", environment=home).outcome().get("development"))
-    explicit = Application({"development": True}, cwd=folder / "shop", environment=home)
+    explicit = Application({"development": True}, cwd=folder, environment={"HOME": str(folder), "XDG_STATE_HOME": ""})
     ready = explicit.outcome()
     check("development can be requested", ready.get("development") and not explicit.logged("has no cluster key"), explicit.lines)
     address = told(ready["data"], "members")[0]["address"]
@@ -155,7 +158,6 @@ def production_and_development(folder):
     same("and it stays alone", len(told(ready["data"], "members")), 1)
     stranger.close()
     web.close()
-    check("after production has stopped, the project may use it", Application({}, cwd=folder / "shop", environment=home).outcome() == ready)
 
 
 def context(folder):
@@ -183,8 +185,6 @@ def root(folder):
     same("root's node belongs to the data's owner", pathlib.Path(f"/proc/{pid}").stat().st_uid, USER)
     web = Application(single(folder / "data"), command=as_user, cwd=folder)
     same("the application shares it", web.outcome().get("pid"), pid)
-    refused = Application({}, command=["env", "-i", "HOME=/nonexistent", program], cwd=folder).outcome()
-    check("root sees that another user runs the project in production", "runs a node with data" in refused.get("message", ""), refused)
     command.close()
     web.close()
     same("root has left no file of its own", {path.lstat().st_uid for path in (folder / "data").rglob("*")}, {USER})

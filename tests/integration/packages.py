@@ -37,7 +37,7 @@ NPM_BIN = f"coterie-bin-linux-{'x64' if os.uname().machine == 'x86_64' else 'arm
 JAR_BIN = f"coterie-bin-linux-{os.uname().machine}-{VERSION}"
 PORTABLE = shutil.which("micromamba") is not None
 PNPM = "pnpm@12.31.0"
-ENVIRONMENT = {"PATH": "/home/user/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/home/user", "LC_ALL": "C.UTF-8"}
+ENVIRONMENT = {"PATH": "/home/user/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/home/user", "LC_ALL": "C.UTF-8", "COTERIE_DEVELOPMENT": "1"}
 
 
 class machine(clean_root):

@@ -3,14 +3,12 @@ package coterie;
 import static coterie.ManagedExit.single;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
-import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static support.Waiting.eventually;
 
 import java.io.IOException;
 import java.nio.file.Files;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
@@ -128,6 +126,8 @@ final class ManagedTest extends Kit {
   @Test
   void failedStartSaysWhyAndLeavesNothing() throws Exception {
     var threads = threads();
+    failsWith("bad_argument", "COTERIE_DEVELOPMENT=1",
+        () -> Coterie.node().start(with("COTERIE_DEVELOPMENT", "")));
     failsWith("bad_argument", "seeds is not", () -> Coterie.node().set("data", FOLDER).start());
     failsWith("bad_argument", "seeds is set",
         () -> Coterie.node().set("seeds", new String[] {"127.0.0.1"}).start());
@@ -232,34 +232,6 @@ final class ManagedTest extends Kit {
     eventually(() -> nodeIn(mode), Optional::isEmpty);
   }
 
-  @Test
-  void programWithoutItsEnvironmentIsRefusedBesideProduction() throws Exception {
-    var shop = Files.createDirectories(FOLDER.resolve("a+b shop"));
-    var other = Files.createDirectories(FOLDER.resolve("other"));
-    for (var project : List.of(shop, other)) {
-      Files.createFile(project.resolve("pom.xml"));
-      Files.copy(FOLDER.resolve("classes/coterie/CronJob.class"), Files
-          .createDirectories(project.resolve("target/coterie")).resolve("CronJob.class"));
-    }
-    var production = cronJob(shop, shop, FOLDER.resolve("production").toString());
-    try {
-      assertEquals("started", production.inputReader().readLine());
-      assertEquals("bad_argument true", outputOf(cronJob(shop, Path.of("/"))));
-      assertEquals("bad_argument true", outputOf(cronJob(shop, other)));
-      assertEquals("started", outputOf(cronJob(shop, Path.of("/"), "development")));
-      assertEquals("started", outputOf(cronJob(other, other)));
-    } finally {
-      outputOf(production);
-    }
-  }
-
-  @Test
-  void projectOfANestedClassIsThatOfItsOutermostJar() {
-    assertEquals("/srv/a b.jar", NodeBuilder.pathOf("jar:file:/srv/a%20b.jar!/BOOT-INF/classes!/"));
-    assertEquals("/srv/a.jar", NodeBuilder.pathOf("jar:nested:/srv/a.jar/!BOOT-INF/classes/!/"));
-    assertNull(NodeBuilder.pathOf("jrt:/java.sql"));
-  }
-
   /** Runs ManagedExit, checks its exit status, and returns its output. */
   private static List<String> exit(String mode, int status) throws Exception {
     var log = FOLDER.resolve(mode + ".log");
@@ -274,25 +246,6 @@ final class ManagedTest extends Kit {
         late last""".formatted(System.getenv("COTERIE_BIN"))));
     run(builder.redirectOutput(log.toFile()), status);
     return Files.readAllLines(log);
-  }
-
-  private static Process cronJob(Path project, Path directory, String... arguments)
-      throws IOException {
-    var builder = new ProcessBuilder("env", "-i", "HOME=" + FOLDER, "XDG_RUNTIME_DIR=" + project,
-        "COTERIE_BIN=" + System.getenv("COTERIE_BIN"),
-        System.getProperty("java.home") + "/bin/java", "-XX:TieredStopAtLevel=1",
-        "-cp", System.getenv("JAR") + ":" + project.resolve("target"), "coterie.CronJob");
-    builder.command().addAll(List.of(arguments));
-    return builder.directory(directory.toFile()).redirectError(ProcessBuilder.Redirect.DISCARD)
-        .start();
-  }
-
-  /** Lets the process exit, and returns its next line. */
-  private static String outputOf(Process process) throws Exception {
-    process.getOutputStream().close();
-    try (var output = done(process.onExit()).inputReader()) {
-      return output.readLine();
-    }
   }
 
   private static Optional<ProcessHandle> nodeIn(String name) {

@@ -91,6 +91,7 @@ final class WikiTest {
   void mainServesPagesAndHealth() throws Exception {
     var program = Kit.java(Wiki.class, DATABASE).directory(new File(FOLDER + "/wiki-main"));
     program.command().addAll(List.of("127.0.0.1", PORTS[2]));
+    program.environment().put("COTERIE_DEVELOPMENT", "1");
     program.environment().put("XDG_STATE_HOME", FOLDER.resolve("wiki-state").toString());
     Files.createDirectory(program.directory().toPath());
     var process = program.redirectError(ProcessBuilder.Redirect.INHERIT).start();

@@ -19,7 +19,7 @@ from pytest import raises
 
 import coterie
 from nodes import COTERIE, alive
-from support import CLIENT, PATIENCE, PAUSE_WARNING, needs, python
+from support import CLIENT, PATIENCE, PAUSE_WARNING, needs
 from waiting import eventually
 
 # Since Python 3.12, forking a process that has threads causes a warning.
@@ -139,15 +139,6 @@ def work():
     UNTIL.wait()
 threading.Thread(target=work, daemon=True).start()
 holding.wait()
-"""
-
-CRON_JOB = """
-import sys, coterie
-try:
-    coterie.start(development=True if sys.argv[1:] else None, wait_for_stop=True).close()
-    print("started")
-except coterie.BadArgument as error:
-    print("refused", "development" in str(error))
 """
 
 
@@ -368,39 +359,8 @@ def test_an_exit_keeps_the_node_of_an_overdue_holder(folder, settings, program, 
         assert len(list(cluster.locks())) == is_kept
 
 
-def test_a_script_without_its_environment_is_refused_beside_production(folder, settings, program):
-    def run(project, directory, *arguments):
-        kept = {name: os.environ[name] for name in ("COTERIE_BIN", "PYTHONPATH")}
-        return python(project / "jobs/nightly.py", *arguments, cwd=directory,
-                      env={**kept, "HOME": folder, "XDG_RUNTIME_DIR": other}).splitlines()[-1]
-
-    shop, other = (pathlib.Path(tempfile.mkdtemp(dir=folder)) for _ in range(2))
-    for project in (shop, other):
-        (project / "jobs").mkdir()
-        (project / "pyproject.toml").touch()
-        (project / "jobs/nightly.py").write_text(CRON_JOB)
-    serving = f"import os, coterie; os.chdir({str(shop)!r})\nwith coterie.start(**SETTINGS): "
-    production = program(serving + "print(flush=True); input()", settings)
-    assert next_line(production) == "\n"
-    assert run(shop, "/") == run(shop, other) == "refused True"
-    assert run(shop, "/", "on purpose") == run(other, other) == "started"
-    production.communicate("\n", timeout=PATIENCE)
-
-
-@pytest.mark.parametrize("code, arguments", [
-    ("coterie.start()", ["link.py"]),
-    ("async def main(): await opening\nopening = coterie.aio.start()",
-     ["-c", "import asyncio, app; asyncio.run(app.main())"]),
-    ("tasks.configure(start=True)", ["-c", "from app import *; tasks.cluster()"]),
-    ("tasks.task(name='idle')(lambda: None)", ["-m", "coterie.tasks", "--start", "app"]),
-    ("", ["-c", "import coterie; coterie.start()"])])
-def test_the_command_learns_the_file_of_the_application(folder, monkeypatch, code, arguments):
-    (folder / "app.py").write_text(f"import coterie; from coterie import tasks\n{code}\n")
-    (folder / "link.py").symlink_to("app.py")
-    monkeypatch.setenv("COTERIE_CALLER", "/inherited")
-    with script(folder, 'echo "caller ${COTERIE_CALLER-unset}."; exit 1'):
-        output = python(*arguments, cwd=folder, status=mock.ANY)
-    assert f"caller {folder / 'app.py' if code else 'unset'}." in output
+def test_start_without_data_names_both_choices() -> None:
+    raises(coterie.BadArgument, coterie.start).match("set data .* COTERIE_DEVELOPMENT=1")
 
 
 def test_processes_share_the_name_of_their_instance(settings):

@@ -69,7 +69,7 @@ def test_no_task_comes_from_the_task_factory_of_the_application() -> None:
 @pytest.mark.parametrize("path", EXAMPLES, ids=[path.stem for path in EXAMPLES])
 def test_an_example_of_the_readme_prints_what_it_says(nodes, folder, path):
     # A node that an example starts must not appear beside those of the live cluster.
-    env = {**nodes.for_programs("ab"), "XDG_RUNTIME_DIR": folder}
+    env = {**nodes.for_programs("ab"), "XDG_RUNTIME_DIR": folder, "COTERIE_DEVELOPMENT": "1"}
     output = python("-X", "dev", path, cwd=path.parent, env=env)
     # On a loaded machine, -X dev reports slow callbacks of asyncio.
     output = re.sub(rf"(?m)^(Executing .* took|this is a development node|.*{PAUSE_WARNING}).*\n",

@@ -1,15 +1,12 @@
 // `start`. tests/integration/managed_node.py tests the command that it runs.
 import assert from "node:assert/strict";
-import { execFile, execFileSync, spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import {
-  mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, symlinkSync, writeFileSync,
-} from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { text } from "node:stream/consumers";
 import { pathToFileURL } from "node:url";
-import { promisify } from "node:util";
 
 import { start } from "coterie";
 
@@ -18,6 +15,7 @@ import { eventually, finish, gate, test, timingTest, world } from "./harness.js"
 const COTERIE = resolve(process.env.COTERIE_BIN);
 const top = mkdtempSync(join(tmpdir(), "managed-"));
 Object.assign(process.env, { XDG_STATE_HOME: top, XDG_RUNTIME_DIR: top, COTERIE_API: top });
+delete process.env.COTERIE_DEVELOPMENT;
 
 // Without a key, each start would log a warning.
 const keyFile = join(top, "cluster.key");
@@ -225,28 +223,9 @@ await test("the application's exit listeners still have its locks", async (use) 
   assert.match(stdout, /until-the-end/, stderr);
 });
 
-await test("a script without its environment is refused beside production", async (use) => {
-  const [shop, other] = ["shop-", "other-"].map((name) => mkdtempSync(join(top, name)));
-  for (const project of [shop, other]) {
-    writeFileSync(join(project, "package.json"), "{}");
-    symlinkSync(realpathSync("node_modules"), join(project, "node_modules"));
-    writeFileSync(join(project, "job.mjs"), `import { start } from "coterie";
-      const settings = { waitForStop: true, ...JSON.parse(process.argv[2]) };
-      await start(settings).then(() => console.log("started"),
-        (error) => console.log(error.code, /development/.test(error.message)));
-      if (settings.data) process.stdin.resume();`);
-  }
-  const command = (project, settings) => ["-i", `COTERIE_BIN=${COTERIE}`, `HOME=${top}`,
-    `XDG_RUNTIME_DIR=${top}`, process.execPath, join(project, "job.mjs"), JSON.stringify(settings)];
-  const run = async (project, cwd, settings = {}) =>
-    (await promisify(execFile)("env", command(project, settings), { cwd })).stdout.trim();
-  const production = spawn("env", command(shop, single("production")), { cwd: shop });
-  use({ [Symbol.asyncDispose]: () => (production.stdin.end(), once(production, "exit")) });
-  assert.equal(String(await once(production.stdout, "data")), "started\n");
-  assert.equal(await run(shop, "/"), "bad_argument true");
-  assert.equal(await run(shop, other), "bad_argument true");
-  assert.equal(await run(shop, "/", { development: true }), "started");
-  assert.equal(await run(other, other), "started");
+await test("start without data names both choices", async () => {
+  await assert.rejects(start(),
+    { code: "bad_argument", message: /set data .* COTERIE_DEVELOPMENT=1/ });
 });
 
 await test("the workers of node:cluster share one node", async (use) => {

@@ -116,8 +116,8 @@ class LocalClusterTest {
     var state = Path.of(local.addresses()[0]).resolveSibling("state");
     var command = local.configure(java(Mailer.class)).redirectErrorStream(true);
     command.environment().put("XDG_STATE_HOME", state.toString());
-    // Other tests may run nodes with data in the repository's project.
-    var worker = command.directory(state.getParent().toFile()).start();
+    command.environment().put("COTERIE_DEVELOPMENT", "1");
+    var worker = command.start();
     try {
       var lines = worker.inputReader().lines().iterator();
       var warning = eventually(lines::next, line -> line.contains("development node"));

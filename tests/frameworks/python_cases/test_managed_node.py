@@ -42,15 +42,6 @@ def test_only_a_django_server_starts_its_node_before_the_first_use(django_projec
         assert (process.returncode, (tmp_path / "data").exists()) == (0, starts), output
 
 
-def test_the_settings_module_identifies_a_django_project(django_project, python, tmp_path):
-    (tmp_path / "managed.py").write_text("from shop.settings import *\nCOTERIE = {'start': True}")
-    (program := tmp_path / "program").write_text('#!/bin/sh\necho "caller $COTERIE_CALLER."')
-    program.chmod(0o700)
-    process = python("-c", "from django.core.wsgi import *; get_wsgi_application()", cwd=tmp_path,
-                     env={**os.environ, "COTERIE_BIN": str(program), "DJANGO_SETTINGS_MODULE": "managed"})
-    assert f"caller {tmp_path.resolve()}/managed.py." in process.communicate(timeout=PATIENCE)[0]
-
-
 @pytest.mark.parametrize("runner", [["-m", "django", "test", "--noinput", "cases"], ["own_runner.py"]])
 def test_the_tests_of_a_django_project_use_a_temporary_node(django_project, python, tmp_path, runner):
     (tmp_path / "managed.py").write_text("""if True:

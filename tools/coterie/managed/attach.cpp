@@ -16,7 +16,6 @@
 #include "managed/context.hpp"
 #include "managed/launcher.hpp"
 #include "managed/process_rules.hpp"
-#include "managed/project.hpp"
 #include "managed/updater.hpp"
 #include "managed/watchdog.hpp"
 #include "net/control_place.hpp"
@@ -340,11 +339,7 @@ class attachment {
 /// Reads the request, takes on the node's user, and checks that a node could run with the settings.
 node_request prepare_request() {
   auto request = node_request::read(node_request::sender::application);
-  if (!request.is_development)
-    mark_production();
-  else if (!request.wants_development)
-    refuse_development_beside_production();
-  const auto data = request.is_development ? development_directory() : request.settings.local_home;
+  const auto data = request.choose_directory();
   const auto owner = become_owner_of(data);
   try {
     request.use_directory(data);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdlib>
 #include <filesystem>
 
 #include <unistd.h>
@@ -11,6 +12,7 @@
 #include "base/duration_text.hpp"
 #include "base/version.hpp"
 #include "managed/context.hpp"
+#include "managed/project.hpp"
 #include "run/manifests.hpp"
 #include "run/run_notes.hpp"
 #include "run/settings.hpp"
@@ -24,6 +26,7 @@ namespace coterie::command {
 namespace {
 
 constexpr std::size_t max_request_bytes = 60'000, max_config_bytes = 4u << 20;
+constexpr const char* development_variable = "COTERIE_DEVELOPMENT";
 
 [[noreturn]] void refuse_request(const std::string& why) { throw command_error(wrong_usage, why, errc::bad_argument); }
 
@@ -99,6 +102,17 @@ void choose_mode(node_request& r) {
       refuse_request(fmt::format("{} is set but data is not: set data to a directory on a persistent disk", name));
 }
 
+bool is_development_variable_true() {
+  const char* text = std::getenv(development_variable);
+  const std::string value(settings::trimmed(text != nullptr ? text : ""));
+  if (value.empty()) return false;
+  // The variable accepts the same words as that of any boolean setting.
+  settings::values parsed;
+  if (const auto ok = settings::assign(parsed, *settings::find("gossip-only"), value, development_variable); !ok)
+    refuse_request(ok.error().message);
+  return parsed.gossip_only;
+}
+
 /// Returns the name of the node that last ran in the directory, or else the host name.
 std::string first_name(const run_notes& notes) {
   const auto last = notes.settings();
@@ -127,6 +141,23 @@ node_request node_request::read(sender from) {
   resolve(r);
   choose_mode(r);
   return r;
+}
+
+std::filesystem::path node_request::choose_directory() const {
+  if (!is_development) return settings.local_home;
+  const auto directory = development_directory();
+  if (!wants_development && !is_development_variable_true()) {
+    std::error_code unknown;
+    const bool has_data = directory && exists(*directory / "db", unknown);
+    refuse_request(fmt::format(
+        "data is not set: in production, set data to a directory on a persistent disk, and set seeds or bootstrap. For "
+        "a development node, set the environment variable {}=1, or set development to true{}",
+        development_variable,
+        has_data ? fmt::format(". This project has development data in {}", directory->string()) : ""));
+  }
+  if (!directory)
+    refuse_request("a development node needs HOME or XDG_STATE_HOME: set one of them, or pass data and bootstrap");
+  return *directory;
 }
 
 void node_request::use_directory(const std::filesystem::path& data) {

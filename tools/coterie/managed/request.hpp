@@ -15,6 +15,9 @@ struct node_request {
   /// Reads the line from standard input. A launcher appends the configuration file as it was when its process attached.
   /// Throws command_error if the line or a setting is invalid. It touches no directory.
   static node_request read(sender);
+  /// Returns `data`, or else the directory of the project's development node. Throws command_error if nobody has asked
+  /// for such a node.
+  std::filesystem::path choose_directory() const;
   /// Adds the defaults that the data directory stores, which are the name and a development node's key.
   void use_directory(const std::filesystem::path& data);
   /// Returns a text that differs between any two requests that would start different nodes. It contains secrets.

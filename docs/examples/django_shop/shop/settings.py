@@ -14,8 +14,8 @@ CACHES = {
         "OPTIONS": {"max_value_size": 100_000},
     },
 }
-# The shop runs its own node: a development node, unless it has settings. Name their file
-# in production, with "start": {"config": "/etc/shop/coterie.toml"}.
+# The shop runs its own node: a development node with COTERIE_DEVELOPMENT=1. In production,
+# name the file of its settings, with "start": {"config": "/etc/shop/coterie.toml"}.
 # The timeout is below gunicorn's 30 s, so gunicorn does not kill its workers during an outage.
 COTERIE = {"start": True, "application": "shop", "timeout": 10}
 

@@ -8,10 +8,9 @@ import sys
 from typing import Any, AsyncIterator, Callable, Iterator, Mapping, NamedTuple
 
 from . import aio
-from ._blocking.cluster import Cluster, _in_own_thread, connect, start_for
+from ._blocking.cluster import Cluster, _in_own_thread, connect, start
 from ._core.common.blocking_calls import call_in_thread
 from ._core.common.middleware import checked_middleware
-from ._core.managed.caller import calling_file, resolved
 from ._core.services.client import Client
 from .errors import BadArgument
 
@@ -19,8 +18,6 @@ from .errors import BadArgument
 on_use: set[Callable[[], None]] = set()
 
 _configured: dict[str, Any] | None = None
-_configuring_file: str | None = None
-_main_module = "__main__"
 _connected: tuple[dict[str, Any], Cluster] | None = None
 _overrides: list[Cluster] = []
 _is_node_required = False
@@ -32,20 +29,14 @@ def configure(**options: Any) -> None:
     With the additional option `start`, the client uses a managed node. Its value is True, or a
     dictionary of node settings for `coterie.start`.
     """
-    global _configured, _configuring_file
-    _configured, _configuring_file = options, calling_file()
+    global _configured
+    _configured = options
 
 
 def require_node() -> None:
     """Makes the shared client use a managed node even if its options lack `start`."""
     global _is_node_required
     _is_node_required = True
-
-
-def set_main_module(name: str) -> None:
-    """Names the module that identifies the project if the application has no configuration."""
-    global _main_module
-    _main_module = name
 
 
 def has_node() -> bool:
@@ -89,7 +80,7 @@ def _create(**options: Any) -> Cluster:
     if not isinstance(settings, Mapping) or "client" in settings:
         raise BadArgument("invalid option start: use True or a dictionary of node settings, and "
                           "put the client's options beside it")
-    return start_for(_project_file(), client=options, **settings)
+    return start(client=options, **settings)
 
 
 class Location(NamedTuple):
@@ -145,14 +136,6 @@ async def lifespan() -> AsyncIterator[aio.Cluster]:
         if _connected and not _overrides:
             shared, _connected = _connected[1], None
             await call_in_thread(shared.close)
-
-
-def _project_file() -> str | None:
-    """Returns the file that has configured the shared client."""
-    if _configured is not None:
-        return _configuring_file
-    name = getattr(_django_settings(), "SETTINGS_MODULE", None) or _main_module
-    return resolved(getattr(sys.modules.get(name), "__file__", None))
 
 
 @contextlib.contextmanager

@@ -9,14 +9,12 @@ from .. import aio
 from .._core.common.codec import Codec
 from .._core.common.runtime import ErrorHandler
 from .._core.common.shapes import ms
-from .._core.managed.caller import calling_file
 from .._core.services import holders, values
 from .._core.services.cache_feed import MAX_STALENESS
 from .._core.services.cache_store import Policy, bounds_of, encode_key
 from .._core.services.directories import DataFolder, SharedFolder, locate
 from .._core.services.finding import Addresses, Trust
 from .._core.services.views import View
-from ..aio import _start
 from ..aio._caches import K, V
 from ..errors import Error
 from ..records import Duration, Value
@@ -101,9 +99,8 @@ def start(*, client: Mapping[str, Any] | None = None, start_timeout: Duration = 
 
     `settings` are those of the node's configuration file, with `_` instead of `-`, and default to
     the COTERIE_NODE_* variables. In production, pass `data`, `bind`, `seeds` and `key_file`, or the
-    path of a file that has them as `config`. Without `data`, the node is a development node, which
-    is refused while the project of the working directory or of the calling file runs a node with
-    `data`. `development=True` starts it anyway, and `development=False` always requires `data`.
+    path of a file that has them as `config`. For a development node, omit `data`, and set
+    COTERIE_DEVELOPMENT=1 or pass `development=True`. `development=False` always requires `data`.
 
     `client` holds the arguments of `connect`. Its `nodes` are fallbacks for the managed node, and
     COTERIE_API is ignored. The default name of the instance is the node's name.
@@ -114,16 +111,10 @@ def start(*, client: Mapping[str, Any] | None = None, start_timeout: Duration = 
     Raises BadArgument for an invalid setting, and StartFailed if the program is missing, or if the
     node fails or is not ready within `start_timeout` seconds. It does not wait for other machines.
     """
-    return start_for(calling_file(), client=client, start_timeout=start_timeout, **settings)
-
-
-def start_for(caller: str | None, /, *, client: Mapping[str, Any] | None,
-              start_timeout: Duration = 60, **settings: object) -> Cluster:
-    """Implements `start` for the project of the file `caller`."""
     options = dict(client or {})
     if options.get("on_error"):
         options["on_error"] = _in_own_thread(options["on_error"])
-    return _open(_start.start_for(caller, options, start_timeout, settings))
+    return _open(aio.start(client=options, start_timeout=start_timeout, **settings))
 
 
 def _open(opening: aio.Opening[aio.Cluster]) -> Cluster:

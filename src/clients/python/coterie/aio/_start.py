@@ -8,7 +8,6 @@ from typing import Any, Mapping
 
 from .._core.common.shapes import ms
 from .._core.managed.attachment import Attachment
-from .._core.managed.caller import calling_file
 from .._core.managed.command import Invocation
 from .._core.managed.program import external_node
 from .._core.managed.settings import settings_line
@@ -31,12 +30,6 @@ def start(*, client: Mapping[str, Any] | None = None, start_timeout: Duration = 
 
     See `coterie.start` for the arguments and errors.
     """
-    return start_for(calling_file(), client, start_timeout, settings)
-
-
-def start_for(caller: str | None, client: Mapping[str, Any] | None, start_timeout: Duration,
-              settings: Mapping[str, object]) -> Opening[Cluster]:
-    """Implements `start` for the project of the file `caller`."""
     async def make() -> Cluster:
         options = dict(client or {})
         for name in options:
@@ -50,7 +43,7 @@ def start_for(caller: str | None, client: Mapping[str, Any] | None, start_timeou
             return await connect(external, **options)
         if os.environ.get(TESTING):
             fallbacks, line, options["token"] = [], b"{}", ""
-        attachment = Attachment(Invocation.here(line, ms(start_timeout) or 1, caller))
+        attachment = Attachment(Invocation.here(line, ms(start_timeout) or 1))
         try:
             ready = await attachment.until_ready()
             is_default = options.get("instance") is None and not os.environ.get("COTERIE_INSTANCE")

@@ -15,7 +15,7 @@ from typing import Any, Iterator, Mapping
 
 from .. import BadArgument, Error
 from .._core.services.exits import close_at_exit
-from .._shared import require_node, set_main_module
+from .._shared import require_node
 from ._execution import log
 from ._fork_server import flush_output
 from ._pool import ProcessPool
@@ -92,8 +92,6 @@ def run(worker_class: type[TaskWorker], options: Mapping[str, Any], *,
     relaunch = Relaunch() if pool and is_command_line and not options["preload"] else None
     if options["start"]:
         require_node()
-    if options["modules"]:
-        set_main_module(options["modules"][0])
     for module in options["modules"]:
         importlib.import_module(module)
     worker = worker_class(options["queue"], concurrency=options["concurrency"], pool=pool)

@@ -12,9 +12,8 @@ export interface NodeSettings {
   /** The data directory, on a persistent local disk. It requires `seeds` or `bootstrap`. */
   data?: string | URL | undefined;
   /**
-   * Without `data`, the node is a development node, which is refused while the project of the
-   * working directory or of the main script runs a node with `data`. If true, it starts anyway, and
-   * `data` is an error. If false, `data` is always required.
+   * If true, the node is a development node, and `data` is an error. If false, `data` is required.
+   * If it is unset, `data` is required unless the environment has `COTERIE_DEVELOPMENT=1`.
    */
   development?: boolean | undefined;
   /** The addresses at which the node forms or joins its cluster. Use one list on all machines. */

@@ -1,7 +1,4 @@
 // `start`: a client that keeps its own node running.
-import { existsSync, realpathSync } from "node:fs";
-import { resolve } from "node:path";
-
 import { inCurrentContext } from "../common/context.js";
 import { CoterieError, ignore, messageOf } from "../common/errors.js";
 import { checkInteger, rejectUnknown } from "../common/options.js";
@@ -47,14 +44,6 @@ function loggerOf(onLog = logToStderr): Command["log"] {
       process.emitWarning(messageOf(error), "CoterieListener");
     }
   });
-}
-
-/** Returns the file by which the node recognizes the project of this process, if there is one. */
-function mainScript(): string | undefined {
-  // PM2 loads the application from a script of its own.
-  const script = process.env.pm_exec_path ?? process.argv[1];
-  if (!script) return undefined;
-  return existsSync(script) ? realpathSync(script) : resolve(script);
 }
 
 /** Runs the command again whenever it dies. The command in turn restarts the node. */
@@ -112,7 +101,8 @@ class Supervisor {
 /**
  * Resolves to a client of the managed node in the directory `data`, and launches that node unless
  * it is running. All processes that use the directory share the node, which is restarted if it
- * crashes and stops after the last of them has gone. Without `data`, it is a development node.
+ * crashes and stops after the last of them has gone. For a development node, omit `data`, and set
+ * `COTERIE_DEVELOPMENT=1` or `development`.
  *
  * The client ends its session before the process exits, also on `process.exit()`.
  *
@@ -137,7 +127,6 @@ export async function start(options: StartOptions = {}): Promise<Cluster> {
   client.signal?.throwIfAborted();
   // A later run must find the same node, even if the process has changed these in the meantime.
   const [env, cwd] = [{ ...process.env }, process.cwd()];
-  env.COTERIE_CALLER = mainScript();
   const command = { env, cwd, request, timeoutMs, log: loggerOf(onLog) };
   const attachment = new Attachment(command);
   const { data, node, rewind } = await attachment.ready(client.signal);

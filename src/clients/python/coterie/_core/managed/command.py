@@ -50,11 +50,8 @@ class Invocation:
     environment: dict[str, str]
 
     @classmethod
-    def here(cls, settings: bytes, timeout_ms: int, caller: str | None) -> Invocation:
-        environment = {**os.environ, "COTERIE_CALLER": caller or ""}
-        if not caller:
-            del environment["COTERIE_CALLER"]
-        return cls(find_program(StartFailed), settings, timeout_ms, os.getcwd(), environment)
+    def here(cls, settings: bytes, timeout_ms: int) -> Invocation:
+        return cls(find_program(StartFailed), settings, timeout_ms, os.getcwd(), dict(os.environ))
 
 
 @functools.lru_cache(maxsize=None)

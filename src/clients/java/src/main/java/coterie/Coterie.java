@@ -52,8 +52,9 @@ public final class Coterie implements AutoCloseable {
 
   /**
    * Returns a client of this machine's managed node, and launches that node unless it is running.
-   * Without {@code COTERIE_NODE_*} variables, it is a development node that forms a cluster of its
-   * own. In production, use {@link #node()}. See {@link NodeBuilder#start()} for errors.
+   * The {@code COTERIE_NODE_*} variables must set {@code data}, unless
+   * {@code COTERIE_DEVELOPMENT=1} asks for a development node. In production, use {@link #node()}.
+   * See {@link NodeBuilder#start()} for errors.
    */
   public static Coterie start() {
     return node().start();

@@ -5,8 +5,6 @@ import coterie.internal.Json;
 import coterie.internal.ProgramLookup;
 import coterie.internal.transport.Request;
 import java.io.File;
-import java.net.URLDecoder;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Arrays;
@@ -32,9 +30,6 @@ public final class NodeBuilder {
   private static final Pattern CLIENT_OPTION = Pattern.compile("(?i)addresses|token|ssl-?context"
       + "|timeout|drain|application|instance|tags|sessions|sessionTtl|jobConcurrency|follow-?node"
       + "|shutdown-?hook|interruptible|start-?in-?background|on-?error");
-  /** Spring Boot's class loaders use the schemes jar:file and jar:nested. */
-  private static final Pattern LOCAL_URL =
-      Pattern.compile("(?:jar:)?(?:file|nested):(?://)?(/.*?)/?(?:!|$)");
 
   private final Map<String, Object> settings = new LinkedHashMap<>();
   private Coterie.Builder client = Coterie.builder();
@@ -46,10 +41,9 @@ public final class NodeBuilder {
    * Sets one of the node's settings, under its name in the configuration file. It overrides its
    * {@code COTERIE_NODE_*} variable. The node checks the settings when it starts.
    *
-   * <p>Without {@code data}, the node is a development node, which {@link #start} refuses while the
-   * project of the working directory or of the calling class's jar or directory runs a node with
-   * {@code data}. Set {@code development} to true to start it anyway, or to false to always require
-   * {@code data}.
+   * <p>For a development node, omit {@code data}, and set {@code development} to true or the
+   * variable {@code COTERIE_DEVELOPMENT} to 1. If {@code development} is false, {@code data} is
+   * always required.
    *
    * @param value a string, whole number, boolean, {@link Duration} or {@link Path}, a collection,
    *     array or map of strings or paths, or null to leave the setting unset
@@ -108,29 +102,7 @@ public final class NodeBuilder {
       return client.connect(List.of(external.get()), environment, Path.of("/"));
     }
     var line = Request.utf8(Json.write(settings) + "\n");
-    return client.start(new Attachment.Command(environment, line, startTimeout, caller()));
-  }
-
-  /** Returns the jar or class directory of the class that has called start(), or null. */
-  private static String caller() {
-    try {
-      return StackWalker.getInstance(StackWalker.Option.RETAIN_CLASS_REFERENCE).walk(frames ->
-          frames.map(StackWalker.StackFrame::getDeclaringClass)
-              .filter(type -> type != NodeBuilder.class && type != Coterie.class)
-              .map(type -> type.getProtectionDomain().getCodeSource())
-              .filter(source -> source != null && source.getLocation() != null)
-              .map(source -> pathOf(source.getLocation().toString()))
-              .filter(Objects::nonNull).findFirst().orElse(null));
-    } catch (SecurityException | IllegalArgumentException e) {
-      return null;
-    }
-  }
-
-  /** Returns the outermost file of a code source's URL, or null if it is not a local file. */
-  static String pathOf(String url) {
-    var local = LOCAL_URL.matcher(url);
-    return local.lookingAt()
-        ? URLDecoder.decode(local.group(1).replace("+", "%2B"), StandardCharsets.UTF_8) : null;
+    return client.start(new Attachment.Command(environment, line, startTimeout));
   }
 
   private static Object encode(String name, Object value) {

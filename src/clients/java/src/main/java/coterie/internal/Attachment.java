@@ -36,12 +36,8 @@ public final class Attachment {
   /** The running command is ready, accepts the line `exiting`, and has not answered it yet. */
   private boolean canHandOver;
 
-  /**
-   * Describes the command. `settings` is one line of JSON, `timeout` limits each start, and
-   * `caller` is the path of the application's code, or null if that is unknown.
-   */
-  public record Command(Map<String, String> environment, byte[] settings, Duration timeout,
-      String caller) { }
+  /** Describes the command. `settings` is one line of JSON, and `timeout` limits each start. */
+  public record Command(Map<String, String> environment, byte[] settings, Duration timeout) { }
 
   public Attachment(Command command, Reporter reporter) {
     this.command = command;
@@ -175,7 +171,6 @@ public final class Attachment {
       builder.environment().clear();
       builder.environment().putAll(command.environment());
     }
-    builder.environment().compute("COTERIE_CALLER", (name, inherited) -> command.caller());
     process = builder.redirectErrorStream(true).start();
     return process;
   }
