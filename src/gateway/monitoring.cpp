@@ -6,10 +6,7 @@
 #include <fmt/format.h>
 
 #include "gateway/exchange.hpp"
-#include "gateway/page.hpp"
 #include "node/protocol.hpp"
-#include "render/cluster.hpp"
-#include "render/documents.hpp"
 #include "render/metrics.hpp"
 
 namespace coterie::gateway {
@@ -20,10 +17,6 @@ constexpr duration loop_timeout = 1s, replaceable_timeout = 4s;
 
 void reply_plain(exchange& x, unsigned status, std::string_view line, std::string_view headers = {}) {
   x.reply("text/plain; charset=utf-8", fmt::format("{}\n", line), headers, status);
-}
-
-void reply_indented(exchange& x, const json& j) {
-  x.reply("application/json", j.dump(2, ' ', false, json::error_handler_t::replace) + "\n", "");
 }
 
 void reply_unavailable(exchange& x, std::string_view why) {
@@ -53,10 +46,9 @@ void reply_readiness(exchange& x, bool is_good, const wire::status_info& s) {
   reply_plain(x, is_good ? 200 : 503, text);
 }
 
-void reply_overview(exchange& x, const wire::status_info& s, bool as_metrics) {
-  query_loop(x, wire::get_members{}, [&x, s, as_metrics](const wire::member_list& m) {
-    query_loop(x, wire::get_services{}, [&x, s, m, as_metrics](const wire::services_info& all) {
-      if (!as_metrics) return reply_indented(x, render::cluster(s, m, all));
+void reply_metrics(exchange& x, const wire::status_info& s) {
+  query_loop(x, wire::get_members{}, [&x, s](const wire::member_list& m) {
+    query_loop(x, wire::get_services{}, [&x, s, m](const wire::services_info& all) {
       query_loop(x, wire::get_successes{}, [&x, s, m, all](const wire::job_successes& successes) {
         x.reply(render::metrics_type, render::metrics(s, m, all, successes.jobs), "");
       });
@@ -71,7 +63,6 @@ void serve_monitoring(exchange& x) {
     return reply_plain(x, 405, "method not allowed: use GET or HEAD", "Allow: GET, HEAD\r\n");
   const auto path = decoded(x.asked.path());
   const auto with_status = [&x](auto then) { query_loop(x, wire::get_status{}, then); };
-  if (path == "/") return serve_page(x);
   if (path == "/health/live") return with_status([&x](const auto&) { reply_plain(x, 200, "live"); });
   if (path == "/health/ready") return with_status([&x](const auto& s) { reply_readiness(x, s.ready, s); });
   if (path == "/health/gate")
@@ -80,14 +71,11 @@ void serve_monitoring(exchange& x) {
     return query_loop(
         x, wire::get_replaceable{},
         [&x](const auto& r) { reply_plain(x, r.is ? 200 : 503, r.is ? "replaceable" : r.why); }, replaceable_timeout);
-  if (path == "/status") return with_status([&x](const auto& s) { reply_indented(x, render::to_json(s)); });
-  if (path == "/members")
-    return query_loop(x, wire::get_members{}, [&x](const auto& m) { reply_indented(x, render::to_json(m)); });
-  if (path == "/cluster" || path == "/metrics")
-    return with_status([&x, as_metrics = path == "/metrics"](const auto& s) { reply_overview(x, s, as_metrics); });
+  if (path == "/metrics") return with_status([&x](const auto& s) { reply_metrics(x, s); });
   reply_plain(x, 404,
-              "not found: the available paths are /, /health/live, /health/ready, /health/replaceable, /health/gate, "
-              "/status, /members, /cluster and /metrics");
+              "not found: --http serves only /health/live, /health/ready, /health/replaceable, /health/gate and "
+              "/metrics. For the dashboard, run coterie dashboard, or open the address of --api. For /v1/status, "
+              "/v1/members and /v1/cluster, use --api with a token.");
 }
 
 }  // namespace coterie::gateway

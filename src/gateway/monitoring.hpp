@@ -1,4 +1,4 @@
-// The read-only pages of `--http`: health checks, status, metrics and the dashboard. They need no token.
+// The health checks and metrics of `--http`. They need no token, so they must not show locks, keys or payloads.
 #pragma once
 
 #include <functional>

@@ -1,4 +1,4 @@
-// The dashboard at /. At the API's listeners it can act with a token, so only its own script may run.
+// The dashboard at / of the API's listeners. It acts with the user's token, so only its own script may run.
 #pragma once
 
 #include "gateway/exchange.hpp"

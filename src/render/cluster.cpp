@@ -55,7 +55,7 @@ json queues(const std::vector<wire::queue_info>& all) {
 }
 
 json event(wire::event_out e) {
-  for (const auto* hidden : {"key", "message", "error"}) e.fields.erase(hidden);
+  e.fields.erase("key");
   return to_json(e);
 }
 

@@ -1,5 +1,5 @@
-// The whole cluster as one JSON document, which the page at / shows: bounded, and without what is for runners and
-// callers alone (parameters, messages, keys of caches).
+// The whole cluster as one JSON document. The dashboard polls it every second, so its lists are bounded, and it omits
+// the parameters of jobs and the keys of caches, which can be large.
 #pragma once
 
 #include "render/documents.hpp"

@@ -11,7 +11,6 @@ usage: COTERIE=path/to/coterie CHAOS_SHIM=path diagnosis.py [--disks] [--members
 import argparse
 import contextlib
 import functools
-import json
 import pathlib
 import random
 import re
@@ -44,7 +43,7 @@ def views_without(g, name, code):
         "status": f"[{code}]" in g.rack.run(name, "status")[1],
         "members": any(m["name"] == g.victim and code in m["conditions"] for m in g.rack.json(name, "members")),
         "metrics": re.search(rf'^coterie_conditions{{code="{code}",.*}} [1-9]', g.page(name, "/metrics"), re.M),
-        "dashboard": any(c["code"] == code for c in json.loads(g.page(name, "/cluster"))["conditions"]),
+        "dashboard": any(c["code"] == code for c in g.dashboard_data(name)["conditions"]),
         "doctor": any(f"[{code}]" in finding["value"] for finding in g.doctor(name)),
     }
     return [view for view, is_shown in shown.items() if not is_shown]

@@ -8,11 +8,13 @@ import signal
 import subprocess
 import sys
 import time
+from typing import Any
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "integration"))
 
 import network  # noqa: E402
 import shim  # noqa: E402
+from api import door  # noqa: E402
 from harness import default_cluster  # noqa: E402
 from nodes import COTERIE, eventually  # noqa: E402
 
@@ -61,6 +63,9 @@ class Group:
 
     def page(self, name, path):
         return self.inside(name, "curl", "--silent", "--noproxy", "*", f"http://127.0.0.1:8400{path}")
+
+    def dashboard_data(self, name: str) -> Any:
+        return door(self.rack.folder / name / "api.sock").must("GET", "cluster").body
 
     def doctor(self, name):
         return json.loads(self.inside(name, *self.rack.command(name, "doctor", "--json")))

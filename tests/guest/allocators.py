@@ -38,8 +38,8 @@ def run_host(what, program, preloaded, folder):
         if not check(f"{what}: nodes with a key form a cluster", line == "ready\n", line):
             return
         check(f"{what}: the allocator is loaded", preloaded[0] in pathlib.Path(f"/proc/{host.pid}/maps").read_text())
-        members = json.loads(monitoring(pages, "/members")[1])
-        check(f"{what}: --http responds", [m["name"] for m in members] == ["a", "b"], members)
+        metrics = monitoring(pages, "/metrics")[1]
+        check(f"{what}: --http responds", 'coterie_members{state="alive"} 2' in metrics.splitlines(), metrics)
         trust = ssl.create_default_context(cafile=folder / "api.pem")
         problem = get(http.client.HTTPSConnection("127.0.0.1", api, timeout=TIMEOUT, context=trust), "/v1/errors/limit")
         check(f"{what}: the API responds over TLS", problem["code"] == "limit", problem)

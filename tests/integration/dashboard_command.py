@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""`coterie dashboard` for a development node: its address, its guard, and the page in Chromium."""
+"""`coterie dashboard` for a development node and a gossip-only node: its address, its guard, and the page in Chromium."""
 
 import contextlib
 import json
 import os
+import pathlib
 import socket
 import subprocess
 import urllib.parse
@@ -80,5 +81,29 @@ def development_node(folder):
     application.close()
 
 
+def gossip_only_node(folder: pathlib.Path) -> None:
+    """Such a node has neither tokens nor a data directory, so this command is the only way to its dashboard."""
+    if not browser.find():
+        return skip("the dashboard of a gossip-only node", "Chromium is not installed")
+    folder.mkdir(mode=0o700)
+    environment = {**os.environ, "XDG_RUNTIME_DIR": str(folder)}
+    with contextlib.ExitStack() as stack:
+        def start(*words: str | pathlib.Path) -> subprocess.Popen[str]:
+            process = stack.enter_context(subprocess.Popen([COTERIE, *words], stdout=subprocess.PIPE, text=True, env=environment))
+            stack.callback(process.terminate)
+            return process
+
+        start("run", "--gossip-only", "--name", "g", "--bind", "127.0.0.1:0")
+        api_socket = eventually(lambda: next(folder.rglob("*.api"), None))
+        command = start("--node", api_socket.with_suffix(".sock"), "--timeout", CLI_TIMEOUT, "dashboard", "--no-browser")
+        assert command.stdout
+        url = command.stdout.readline().split()[-1]
+        ui = operator_ui(stack.enter_context(browser.browser()))
+        ui.browser.open(url.partition("#")[0])
+        ui.shows("without the token, the page says where it is", "#more", "open the whole address")
+        ui.browser.open(url)
+        ui.shows("a gossip-only node has a dashboard", "#verdict", "g is alive")
+
+
 if __name__ == "__main__":
-    run_parts(development_node)
+    run_parts(development_node, gossip_only_node)

@@ -10,7 +10,7 @@ import re
 import shutil
 import subprocess
 
-from api import monitoring
+from api import door, monitoring
 from nodes import COTERIE, check, cluster, eventually, finish, workspace
 from ports import free_ports
 
@@ -80,7 +80,7 @@ def two_in_use(folder):
         check("doctor finds it", status == 1 and "clusters" in out, out)
         text = monitoring(http, "/health/ready")[1]
         check("so does who asks for its health", "another cluster" in text, text)
-        page, metrics = (monitoring(http, f"/{p}")[1] for p in ("cluster", "metrics"))
+        page, metrics = str(door(folder / "b/api.sock").must("GET", "cluster").body), monitoring(http, "/metrics")[1]
         check("and the page, and a metric", "several clusters" in page and re.search(r"^coterie_other_clusters\S* 1$", metrics, re.M), page)
 
         c.restart("b", "a", "--rejoin=" + re.search(r"the cluster to abandon \((\S+) or", " ".join(c.json("b", "status")["warnings"]))[1])

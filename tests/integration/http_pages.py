@@ -1,8 +1,7 @@
 #!/usr/bin/env python3
-"""Health, status and metrics over HTTP: what load balancers and Prometheus read, and what strangers can't do to it."""
+"""Health checks and metrics over HTTP: what load balancers and Prometheus read, and what strangers can't do to it."""
 
 import contextlib
-import json
 import pathlib
 import re
 import shutil
@@ -12,7 +11,8 @@ import tempfile
 
 import latency_metrics
 from api import door, monitoring
-from nodes import COTERIE, TIMEOUT, TIMING, check, cluster, eventually, finish, skip, workspace
+from background import background
+from nodes import COTERIE, TIMEOUT, TIMING, check, cluster, eventually, finish, same, skip, workspace
 from ports import free_ports
 
 MONITORING = pathlib.Path(__file__).resolve().parents[2] / "docs/monitoring"
@@ -35,7 +35,7 @@ def is_ready(node):
 def slow_client():
     """A request that never ends, a byte at a time."""
     s = socket.create_connection(("127.0.0.1", PORTS["a"]))
-    s.sendall(b"GET /status HTTP/1.1\r\nX: ")
+    s.sendall(b"GET /metrics HTTP/1.1\r\nX: ")
     return s
 
 
@@ -90,16 +90,36 @@ def connections():
 def events(api):
     for i in range(110):
         api.must("DELETE", "caches/prices", key=i, wait=True)
-    seen = [e["kind"] for e in json.loads(ask("a", "/cluster")[1])["events"]]
+    seen = [e["kind"] for e in api.must("GET", "cluster").body["events"]]
     check("busy services do not push out cluster events", "leader.changed" in seen[:-100] and "cache.invalidated" in seen, seen)
 
 
+def application_data(c: cluster) -> None:
+    """Each name and value that an application chooses here contains the word "private", except the queue's name."""
+    api = door(c.folder / "a/api.sock")
+    api.must("PUT", "values/private-key", "private-value")
+    api.must("DELETE", "caches/prices", key="private-cache-key", wait=True)
+    c.must("a", "queue", "set", "orders", "--warn-age", "1s")
+    for _ in range(2):
+        c.must("a", "queue", "add", "orders", "private-type", "private-message", "--group", "private-group")
+    with contextlib.ExitStack() as stack:
+        for words in (("lead", "private-election", "--label", "private-label"), ("lock", "exec", "private-lock")):
+            stack.callback(background(c, "a", *words, "--", "sleep", "600").end)
+        stack.enter_context(contextlib.closing(api.must("POST", "work/queues/orders")))
+        check("the API shows locks, labels and the group in a condition", eventually(
+            lambda: str(api.must("GET", "cluster").body), lambda text: all(f"private-{what}" in text for what in ("election", "label", "lock", "group"))))
+        check("the metrics name the queue of that condition", eventually(lambda: 'subject="orders"' in ask("a", "/metrics")[1]))
+        served = ("/health/live", "/health/ready", "/health/gate", "/health/replaceable", "/metrics")
+        same("health checks and metrics show no application data", [path for path in served if "private" in ask("a", path)[1]], [])
+    for path in ("/", "/status", "/members", "/cluster"):
+        status, body, _ = ask("a", path)
+        check(f"{path} is not served, and the error says what to use", status == 404 and "coterie dashboard" in body and "--api" in body, (status, body))
+
+
 def pages(c):
-    status, body, headers = ask("a", "/status")
-    check("/status is JSON", status == 200 and headers["Content-Type"] == "application/json" and json.loads(body)["node"] == "a", body)
-    check("with the keys of the command", eventually(lambda: set(json.loads(ask("a", "/status")[1])) == set(c.json("a", "status"))))
-    names = [m["name"] for m in json.loads(ask("b", "/members")[1])]
-    check("/members", names == ["a", "b", "c"], names)
+    api = door(c.folder / "a/api.sock")
+    check("the API's status has the keys of the command", eventually(lambda: set(api.must("GET", "status").body) == set(c.json("a", "status"))))
+    same("the API lists the members", [m["name"] for m in api.must("GET", "members").body["items"]], ["a", "b", "c"])
     c.must("a", "queue", "add", "mail", "t", "m")  # queues have metrics only when they are there
     c.must("a", "token", "add", "web", "--role", "read", "--ttl", "90d")  # So do tokens that expire.
     healthy = ("\ncoterie_ready 1\n", 'coterie_members{state="alive"} 3')
@@ -119,11 +139,11 @@ def pages(c):
 
     check("rules and dashboard use metrics that there are", len(used) > 10 and eventually(lambda: not missing()))
     latency_metrics.check_grafana((MONITORING / "dashboard.json").read_text(), scraped())
-    status, body, headers = eventually(lambda: ask("a", "/status", "HEAD"), lambda page: page[0] != 503)
+    status, body, headers = eventually(lambda: ask("a", "/metrics", "HEAD"), lambda page: page[0] != 503)
     check("HEAD has no body", status == 200 and body == "" and int(headers["Content-Length"]) > 100, headers)
-    check("nothing can be changed", ask("a", "/status", "POST")[0] == 405 and ask("a", "/health/ready", "DELETE")[0] == 405)
+    check("nothing can be changed", ask("a", "/metrics", "POST")[0] == 405 and ask("a", "/health/ready", "DELETE")[0] == 405)
     check("an unknown page", ask("a", "/../etc/passwd")[0] == 404)
-    check("headers without end are refused", ask("a", "/status", headers={"X": 100_000 * "x"})[0] in (0, 400, 413, 431))
+    check("headers without end are refused", ask("a", "/metrics", headers={"X": 100_000 * "x"})[0] in (0, 400, 413, 431))
 
 
 def states(c):
@@ -178,6 +198,7 @@ def main():
             latency_metrics.check_all(lambda n: ask(n, "/metrics")[1], *(door(c.folder / n / "api.sock") for n in "abc"))
             pages(c)
             events(door(c.folder / "a/api.sock"))
+            application_data(c)
             taken = subprocess.run([COTERIE, "run", "--gossip-only", "--bind", "127.0.0.1:0", "--http", f"127.0.0.1:{PORTS['a']}"],
                                    capture_output=True, text=True, timeout=TIMEOUT)
             check("a port in use ends the start, with the option", taken.returncode == 1 and "--http" in taken.stderr, taken.stderr)

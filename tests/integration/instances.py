@@ -59,7 +59,7 @@ def many_sessions(nodes: cluster, api: door, port: int) -> None:
     oldest = nodes.json("a", "instances")[:200]
     for name in "bc":
         nodes.kill(name)
-    same("the dashboard has the oldest sessions, without a quorum", json.loads(monitoring(port, "/cluster")[1])["instances"],
+    same("the dashboard has the oldest sessions, without a quorum", api.must("GET", "cluster").body["instances"],
          {"total": 1003, "shown": oldest})
     check("the gauge counts all sessions", "coterie_client_sessions 1003" in monitoring(port, "/metrics")[1].splitlines())
 

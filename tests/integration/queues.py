@@ -6,7 +6,7 @@ import signal
 import subprocess
 from typing import Any, Callable
 
-from api import monitoring
+from api import door, monitoring
 from background import background
 from nodes import COTERIE, LONG_TIMERS, TIMEOUT, TIMING, alive, check, cluster, eventually, finish, same, workspace
 from ports import free_ports
@@ -116,11 +116,11 @@ def pages(c: cluster, aside: int) -> None:
     add(c, "long", "-", text="1\n2\n")
     check("a long queue is a warning", eventually(lambda: any("long" in w for w in c.json("a", "status")["warnings"])))
     check("in the list, too", "warning: " in queue(c, "list")[1], queue(c, "list"))
-    said = json.loads(monitoring(HTTP["a"], "/cluster")[1])
+    said = door(c.folder / "a/api.sock").must("GET", "cluster").body
     rows = [(q["name"], q["length"], q["aside"], bool(q["warning"])) for q in said["queues"]["shown"]]
     check("the page has all, the odd ones first", rows == [("long", 2, 0, True), ("hooks", 0, 3, False), ("mail", 0, 0, False)], rows)
     events = [e for e in said["events"] if e["kind"] == "queue.aside" and e["id"] == str(aside)]
-    check("and what was put aside, without its error", [e["queue"] for e in events] == ["hooks"] and "error" not in events[0], said["events"])
+    check("and the dead letter, with its error", [e["queue"] for e in events] == ["hooks"] and events[0]["error"].startswith("<b>no"), said["events"])
     metrics = monitoring(HTTP["a"], "/metrics")[1].splitlines()
     wanted = ['length{queue="long"} 2', 'warning{queue="long"} 1', 'aside{queue="hooks"} 3', 'done_total{queue="mail"} 5']
     check("metrics by queue", all(f"coterie_queue_{w}" in metrics for w in wanted), [m for m in metrics if m.startswith("coterie_queue")])

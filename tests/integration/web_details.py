@@ -9,7 +9,7 @@ import socket
 import subprocess
 import sys
 
-from api import door, monitoring
+from api import door
 from nodes import check, cluster, eventually, finish, same, workspace
 from page import browser, mock
 from page.operator_ui import operator_ui
@@ -327,17 +327,14 @@ def check_console(ui):
     same("the console has only the expected errors", [c for c in ui.browser.complaints() if not re.search(r"status of 4(01|03|04|12)", c)], [])
 
 
-def monitoring_listener(ui, port):
-    address = f"http://127.0.0.1:{port}/"
-    check("the node and the mock serve the same page", monitoring(port, "/")[1].encode() == mock.page())
-    status, text, _ = monitoring(port, "/cluster")
-    same("the public status has no payloads", (status, re.findall(f"{ERROR}|shop-banner", text)), (200, []))
+def without_token(ui: operator_ui, port: int) -> None:
     with contextlib.closing(door(port).connect()) as connection:
-        connection.request("GET", "/v1/entries/mail")
-        same("the monitoring listener has no API", connection.getresponse().status, 404)
-    ui.browser.open(address + "#/search?q=mail")
-    ui.click("mail")
-    ui.shows("it says where the details are", "#view", "--api listener, followed by /#/queue/mail")
+        connection.request("GET", "/")
+        check("the node and the mock serve the same page", connection.getresponse().read() == mock.page())
+    same("the dashboard's data needs a token", door(port)("GET", "cluster").status, 401)
+    ui.browser.open(f"http://127.0.0.1:{port}/#/search?q=mail")
+    ui.shows("so does the search", "#verdict", ["This node requires an API token"])
+    same("nothing is shown without one", ui.texts("#view > *, section > *, #facts > *"), [])
 
 
 def main():
@@ -351,12 +348,12 @@ def main():
             print(f"Chromium does not start: {e}")
             sys.exit(77)
         folder = pathlib.Path(stack.enter_context(workspace()))
-        proxy_port, api_port, http_port = free_ports(3)
+        proxy_port, api_port = free_ports(2)
         address = stack.enter_context(nginx(folder, proxy_port, api_port))
         (folder / "node.toml").write_text(RUNNER)
         nodes = cluster(folder, "a", folder / "node.toml")
         stack.callback(nodes.end)
-        nodes.start("a", "--bootstrap", "single", "--api", f"127.0.0.1:{api_port}", "--http", f"127.0.0.1:{http_port}")
+        nodes.start("a", "--bootstrap", "single", "--api", f"127.0.0.1:{api_port}")
         nodes.wait(1)
         api = door(folder / "a/api.sock")
         token = api("POST", "tokens/admin", {"role": "operate"}).body["token"]
@@ -367,7 +364,7 @@ def main():
             case(ui, api)
             check_console(ui)
         administration(ui, token)
-        monitoring_listener(ui, http_port)
+        without_token(ui, api_port)
     finish()
 
 

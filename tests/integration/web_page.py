@@ -2,7 +2,7 @@
 """What people see on the page of a node, in a headless Chromium.
 
 usage: web_page.py [ADDRESS | --timing]
-With the address of a running node, as http://127.0.0.1:8400/, its page is checked against what it says of its cluster;
+With a node's API and a read token, as http://127.0.0.1:7420/#token=TOKEN, its page is checked against what it says of its cluster;
 without, the page is shown invented clusters, with all that can happen to them.
 With --timing, it shows a real cluster that loses its leader. A pause would change the leader, and cause errors in the console.
 """
@@ -54,7 +54,9 @@ def press(b, words):
 def any_cluster(b, address, what):
     """What holds for each cluster, invented or not."""
     check(f"{what}: the page shows members", show(b, address))
-    with urllib.request.urlopen(urllib.parse.urljoin(address, "cluster"), timeout=TIMEOUT) as answer:
+    token = address.partition("#token=")[2]
+    request = urllib.request.Request(urllib.parse.urljoin(address, "v1/cluster"), headers={"Authorization": f"Bearer {token}"})
+    with urllib.request.urlopen(request, timeout=TIMEOUT) as answer:
         said = json.load(answer)
     names = {" ".join(m["name"].split()) for m in said["members"]}
     shown = {" ".join(n.split()) for n in rows(b, "members")}
@@ -298,16 +300,17 @@ def a_real_one(b):
     with workspace() as folder:
         c = cluster(folder, "abcde")
         try:
-            http = dict(zip("abcde", free_ports(5)))
+            api = dict(zip("abcde", free_ports(5)))
             for n in "abcde":
-                c.start(n, "--http", f"127.0.0.1:{http[n]}")
+                c.start(n, "--api", f"127.0.0.1:{api[n]}")
             check("five nodes form a cluster", c.wait(5))
             leader = eventually(c.leader)
             seen_by, other, *_ = [n for n in "abcde" if n != leader]
             for node, entries in ((other, 2), (leader, 1)):
                 c.must(node, "journal", "append", "shop.orders", "order", "-", text="1\n2\n3\n")
                 c.must(node, "journal", "process", "shop.orders", "--max", str(entries), "--", "cat")
-            at = f"http://127.0.0.1:{http[seen_by]}/"
+            token = c.must(seen_by, "token", "add", "viewer", "--role", "read").strip()
+            at = f"http://127.0.0.1:{api[seen_by]}/#token={token}"
             any_cluster(b, at, "a real cluster")
             show(b, at)
             check("it is well", eventually(lambda: text(b, "#verdict") == "All 5 members are alive"))

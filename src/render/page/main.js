@@ -61,8 +61,8 @@ function draw() {
 async function fetchStatus() {
   const invalid = {why: 'the response is not a valid cluster status'};
   try {
-    const response = await fetch(token ? 'v1/cluster' : 'cluster', {cache: 'no-store', headers: token ? authorized() : {}, signal: AbortSignal.timeout(3000)});
-    if (isProblem(response) && (!token || [401, 403].includes(response.status))) {
+    const response = await fetch('v1/cluster', {cache: 'no-store', headers: authorized(), signal: AbortSignal.timeout(3000)});
+    if (isProblem(response) && [401, 403].includes(response.status)) {
       const {code, detail} = await response.json();
       return {denied: true, why: (token || code === 'not_allowed') && detail};
     }

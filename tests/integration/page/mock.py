@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Serves the page with invented clusters behind it: /NAME/ is the page, /NAME/cluster the document that it reads.
+"""Serves the page with invented clusters behind it: /NAME/ is the page, /NAME/v1/cluster the document that it reads.
 
 usage: mock.py [PORT]
 """
@@ -299,12 +299,12 @@ class mock(http.server.ThreadingHTTPServer):
 class handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         name, _, rest = self.path.strip("/").partition("/")
-        self.server.asked += rest == "cluster"
+        self.server.asked += rest == "v1/cluster"
         if name not in CLUSTERS and name != "given":
             return self.send_error(404)
-        if rest == "cluster" and self.server.silent:
+        if rest == "v1/cluster" and self.server.silent:
             return self.close_connection
-        if rest == "cluster":
+        if rest == "v1/cluster":
             d = self.server.document if name == "given" else CLUSTERS[name](time.time(), self.server.start)
             body, kind = json.dumps(d).encode(), "application/json"
         else:
@@ -321,6 +321,6 @@ class handler(http.server.BaseHTTPRequestHandler):
 
 
 if __name__ == "__main__":
-    server = mock(int(sys.argv[1]) if len(sys.argv) > 1 else 8400)
+    server = mock(int(sys.argv[1]) if len(sys.argv) > 1 else 7420)
     print("\n".join(f"{server.address}/{name}/" for name in CLUSTERS), flush=True)
     threading.Event().wait()

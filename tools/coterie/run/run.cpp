@@ -236,7 +236,7 @@ class foreground {
       const auto http = node_.http_address();
       log_.say(log_level::info,
                fmt::format("node {} has the id {}, and this is its start number {}{}", s.node, s.self.short_str(),
-                           s.boot.value, http.empty() ? "" : "; its dashboard is at http://" + http),
+                           s.boot.value, http.empty() ? "" : "; its metrics are at http://" + http + "/metrics"),
                {{"id", s.self.str()},
                 {"epoch", s.boot.value},
                 {"home", or_null(opt_.local_home.string())},

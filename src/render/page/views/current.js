@@ -5,19 +5,17 @@
 //   title, header  Optionally return the heading for a route, and the status and actions for `main`.
 //   keepsMain      Set if `main` does not depend on the route's query.
 //   section        The parent in the breadcrumb trail.
-//   command        The CLI command that is suggested without a token, unless the view `isPublic`.
 import {trackDisplacement} from '../core/actions.js';
-import {request, token} from '../core/api.js';
-import {queueCharts} from '../core/charts.js';
+import {request} from '../core/api.js';
 import {$, h, put} from '../core/dom.js';
 import {href, route} from '../core/routes.js';
-import {memory, said} from '../core/state.js';
+import {said} from '../core/state.js';
 import {entryView} from './entry.js';
 import {instanceView} from './instance.js';
 import {jobView} from './job.js';
 import {keyView, keysView} from './keys.js';
 import {lockView} from './lock.js';
-import {block, emptyNote, toolbar} from './parts.js';
+import {emptyNote, toolbar} from './parts.js';
 import {queueView} from './queue.js';
 import {searchView} from './search.js';
 
@@ -56,23 +54,16 @@ export function loadView() {
   loading.abort();
   loading = new AbortController();
   const view = views.get(route.kind);
-  if (!said || !view || !(token || view.isPublic)) return;
+  if (!said || !view) return;
   for (const [key, load] of Object.entries(view.sources)) pollSource(key, load, loading.signal);
 }
-
-const tokenRequired = view => block('Details require an API token',
-  h('p', null, 'This is the monitoring listener (', h('code', null, '--http'), '). It has no authentication, so it shows no messages, errors, output or keys.'),
-  h('p', null, 'Open the dashboard at the address of a node’s ', h('code', null, '--api'), ' listener, followed by ', h('code', null, `/${location.hash}`),
-    '. To create a token: ', h('code', null, 'coterie token add NAME --role read')),
-  h('p', null, 'In a terminal: ', h('code', null, view.command)),
-  route.kind === 'queue' && memory.queues.has(route.name) && queueCharts(route.name));
 
 export function drawView() {
   const view = views.get(route.kind), error = viewErrors.main ?? Object.values(viewErrors).find(Boolean);
   const trail = h('nav.trail', {'aria-label': 'Breadcrumb'}, h('a', {href: '#'}, 'Overview'),
     view?.section && [' / ', h('a', {href: view.section === 'Keys' ? href('keys') : href('search', '', {in: view.section.toLowerCase()})}, view.section)]);
   if (!view) return put('view', trail, emptyNote('There is no such view.'));
-  const content = !token && !view.isPublic ? tokenRequired(view) : viewData.main ? view.draw(viewData, viewErrors) : !error && emptyNote('Loading …');
+  const content = viewData.main ? view.draw(viewData, viewErrors) : !error && emptyNote('Loading …');
   put('view', trail,
     toolbar(h('h2', null, h('bdi', null, view.title?.(route) ?? route.name)), viewData.main && view.header?.(viewData.main)),
     h('p.banner', {role: 'alert'}, error && `${error.code === 'not_found' ? 'Not found' : 'This view could not be updated'}: ${error.message}`), content);

@@ -11,7 +11,6 @@ export const stateTag = e => (e.stopping ? tag('stopping', 'warn') : tag(e.state
 
 export const entryView = {
   section: 'Queues',
-  command: 'coterie queue entry NAME ID',
   title: r => [link('queue', r.name), ` / entry ${r.query.id ?? ''}`],
   sources: {main: (r, get) => get('entry', {name: r.name, id: r.query.id})},
   header: e => [stateTag(e), acts(e.id, ...changesFor(e.state), 'Add a copy')],

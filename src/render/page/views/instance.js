@@ -27,7 +27,6 @@ const sessionBlock = i => h('div.block', null,
 
 export const instanceView = {
   section: 'Instances',
-  command: 'coterie instances',
   sources: {main: loadSessions},
   header: sessions => sessions.length > 0 && acts(route.name, sessions.some(i => i.state === 'passive') ? 'Activate instance' : 'Passivate instance'),
   draw: ({main: sessions}) => (sessions.length ? sessions.map(sessionBlock) : emptyNote('This instance has no session.')),

@@ -46,7 +46,6 @@ function runHistory({items, selected}) {
 
 export const jobView = {
   section: 'Jobs',
-  command: 'coterie job history ID',
   keepsMain: true,
   sources: {main: (r, get) => get('jobs', {name: r.name}), runs: loadRuns},
   header: j => [h('span', null, j.paused && tag('paused', 'warn')), acts(j.id, 'Run now', j.paused ? 'Resume' : 'Pause', 'Stop runs', 'Delete job')],

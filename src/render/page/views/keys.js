@@ -40,7 +40,6 @@ const keyRow = k => h('tr', null,
 
 export const keysView = {
   section: 'Keys',
-  command: 'coterie kv list',
   title: r => (r.query.prefix ? keyPath(r.query.prefix) : 'All keys'),
   sources: {main: loadFolder},
   draw: ({main: page}) => [
@@ -52,7 +51,6 @@ export const keysView = {
 
 export const keyView = {
   section: 'Keys',
-  command: 'coterie kv get KEY',
   title: r => keyPath(r.name),
   sources: {
     // Only a listing returns the TTL and the owner. The value is fetched again only when its revision changes.

@@ -14,7 +14,6 @@ const unlisted = count => count > 0 && h('p.note', null, `Not listed: ${number(c
 
 export const lockView = {
   section: 'Locks',
-  command: 'coterie lock list',
   sources: {main: (r, get) => get('locks', {name: r.name})},
   header: l => (l.delayed ? tag('lock delay', 'warn') : l.idle ? tag('idle', 'dim') : l.holders.length ? tag('held', 'busy') : tag('free', 'good')),
   draw: ({main: l}) => [

@@ -25,7 +25,6 @@ const workerRow = w => h('tr', null, first(ownerLink(w.name)),
 
 export const queueView = {
   section: 'Queues',
-  command: 'coterie queue entries NAME',
   keepsMain: true,
   sources: {
     async main(r, get) {

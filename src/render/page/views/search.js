@@ -1,9 +1,7 @@
 // Finds queues, jobs, locks, instances and keys by a part of their name.
-import {token} from '../core/api.js';
 import {h} from '../core/dom.js';
-import {byteSize, instanceName, list, many, number} from '../core/format.js';
+import {byteSize, instanceName, many, number} from '../core/format.js';
 import {hrefWith, link, route} from '../core/routes.js';
-import {said} from '../core/state.js';
 import {first, table} from '../core/tables.js';
 import {block, emptyNote, tabs, toolbar} from './parts.js';
 
@@ -19,7 +17,6 @@ const searchable = {
 async function searchCollection(collection, query, get) {
   const source = searchable[collection], needle = (query.q ?? '').trim().toLowerCase();
   const matching = items => items.filter(item => source.nameOf(item).toLowerCase().includes(needle));
-  if (!token) return {items: matching(list(said[collection]?.shown))};
   if (collection === 'queues') return {items: matching((await get('queues')).items)};
   const [wanted, maxRequests] = query.in ? [100, 100] : [10, 10], items = [];
   let next = query.after, requests = 0;
@@ -40,7 +37,6 @@ function searchResults({collection, items, next}) {
 }
 
 export const searchView = {
-  isPublic: true,
   title: r => (r.query.q ? `Names that contain “${r.query.q}”` : 'All names'),
   sources: {
     async main({query}, get) {
@@ -52,5 +48,5 @@ export const searchView = {
   draw: ({main: {results}}) => [
     tabs('Kinds', ['', ...Object.keys(searchable)].map(c => [c || 'all', hrefWith({in: c}), c === (route.query.in ?? '')])),
     results.length ? results.map(searchResults) : emptyNote('No names match.'),
-    h('p.note', null, token ? 'To search messages and errors, open their queue.' : 'Without a token, the search covers only the items of the overview.')],
+    h('p.note', null, 'To search messages and errors, open their queue.')],
 };
