@@ -132,8 +132,8 @@ def check_worker(what: str, project: pathlib.Path, worker: str, add: str) -> Non
     home = pathlib.Path(tempfile.mkdtemp(dir=project.parent))
     (home / "java").symlink_to(shutil.which("java") or "java")
     environment = {"PATH": str(home), "HOME": str(home), "XDG_RUNTIME_DIR": str(home), "JDK_JAVA_OPTIONS": " ".join(QUICK)}
-    log = home / "log"
-    with log.open("w") as output, subprocess.Popen(f"exec /usr/bin/env {worker}", shell=True, cwd=project, env=environment, stdout=output, stderr=output) as process:
+    log, command = home / "log", f"exec /usr/bin/env {worker}"
+    with log.open("w") as output, subprocess.Popen(command, shell=True, cwd=project, env=environment, stdout=output, stderr=output) as process:
         def prints(text: str) -> bool:
             return text in eventually(log.read_text, lambda logged: text in logged or process.poll() is not None)
 
