@@ -46,7 +46,8 @@ def without_a_node(folder):
     check("--zone wins", [j["zone"] for j in seen["jobs"]] == ["Europe/Berlin", "UTC"] and seen["zone"] == "Europe/Berlin", seen)
     check("JSON has it all", [j["line"] for j in seen["jobs"]] == [2, 4] and seen["jobs"][0]["command"] == "/usr/local/bin/backup --full"
           and seen["jobs"][0]["result"] is None and seen["problems"] == [] and [n["line"] for n in seen["notes"]] == [3], seen)
-    check("a runner's name with a dot", tomllib.loads(seen["settings"])["runner"].keys() == {"old.tab" + name[4:] for name in runner["runner"]}, seen["settings"])
+    check("a runner's name with a dot", tomllib.loads(seen["settings"])["runner"].keys() == {"old.tab" + name[4:] for name in runner["runner"]},
+          seen["settings"])
     file.write_text("MAILTO=joe\n@daily a\n@daily a\n@reboot b\n0 0 1 * 5 c\nCRON_TZ=Europe/Atlantis\n@daily d\n")
     status, out, errors = imported(file, "--dry-run")
     check("each line with something to say is named", status == 1 and "1 job: none added;" in out
