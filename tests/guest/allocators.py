@@ -15,7 +15,7 @@ import subprocess
 import sys
 
 from api import monitoring
-from nodes import COTERIE, TIMEOUT, check, finish, skip, workspace
+from nodes import COTERIE, TIMEOUT, check, eventually, finish, skip, workspace
 from ports import free_ports
 
 PACKAGES = {"jemalloc": "libjemalloc2", "tcmalloc_minimal": "libtcmalloc-minimal4", "mimalloc": "libmimalloc2.0"}
@@ -38,8 +38,7 @@ def run_host(what, program, preloaded, folder):
         if not check(f"{what}: nodes with a key form a cluster", line == "ready\n", line):
             return
         check(f"{what}: the allocator is loaded", preloaded[0] in pathlib.Path(f"/proc/{host.pid}/maps").read_text())
-        metrics = monitoring(pages, "/metrics")[1]
-        check(f"{what}: --http responds", 'coterie_members{state="alive"} 2' in metrics.splitlines(), metrics)
+        check(f"{what}: --http responds", eventually(lambda: 'coterie_members{state="alive"} 2' in monitoring(pages, "/metrics")[1].splitlines()))
         trust = ssl.create_default_context(cafile=folder / "api.pem")
         problem = get(http.client.HTTPSConnection("127.0.0.1", api, timeout=TIMEOUT, context=trust), "/v1/errors/limit")
         check(f"{what}: the API responds over TLS", problem["code"] == "limit", problem)
