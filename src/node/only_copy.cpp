@@ -1,6 +1,7 @@
 #include "node/only_copy.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -13,40 +14,35 @@ constexpr duration tolerated_absence = 20s;  // A graceful restart takes less.
 }
 
 bool only_copy::is_possible() const {
-  return k_.replica && k_.replica->core().conf().voters.size() == 1 && k_.replica->machine().who().member_count() > 1 &&
-         outbox::quorum_contact(&*k_.replica, k_.ctx.now.steady);
+  if (!k_.replica) return false;
+  const auto& conf = k_.replica->core().conf();
+  return conf.voters.size() == 1 && !conf.joint() && k_.replica->machine().who().member_count() > 1;
 }
 
-/// Returns nothing while the member stores the log.
-std::optional<wall_time> only_copy::stopped_storing(const machine::member_record& m,
-                                                    const std::map<node_id, observation>& laggards) const {
-  const auto now = k_.ctx.now.wall;
-  // The registry still knows when the member left after this node has restarted.
-  if (!k_.members.lives(m.id)) return m.away == wall_time() ? now : now - (k_.replica->lived() - m.away);
+bool only_copy::stores_log(node_id id, const std::map<node_id, observation>& laggards) const {
   const auto is_storage_fault = [](const wire::condition& c) {
     return c.is("data_deleted") || c.is("data_damaged") || c.is("disk_failing");
   };
-  const auto seen = laggards.find(m.id);
-  const bool lags = seen != laggards.end() && seen->second.has(symptom::lags_for_long);
-  if (lags || std::ranges::any_of(conditions_reported_by(*k_.members.find(m.id), k_.members), is_storage_fault))
-    return now;
-  return std::nullopt;
+  const auto seen = laggards.find(id);
+  return k_.members.lives(id) && (seen == laggards.end() || !seen->second.has(symptom::lags_for_long)) &&
+         std::ranges::none_of(conditions_reported_by(*k_.members.find(id), k_.members), is_storage_fault);
 }
 
 void only_copy::watch(const std::map<node_id, observation>& laggards) {
-  if (!is_possible()) return void(noticed_ = never);
-  wall_time latest;
-  for (const auto& [id, m] : k_.replica->machine().members()) {
-    if (m.removed || k_.replica->core().conf().is_voter(id)) continue;
-    const auto stopped = stopped_storing(m, laggards);
-    if (!stopped) return void(noticed_ = never);
-    latest = std::max(latest, *stopped);
+  const auto now = k_.ctx.now;
+  if (!k_.replica || !outbox::quorum_contact(&*k_.replica, now.steady)) return void(noticed_ = never);
+  const auto has_second_copy = [&](const auto& m) {
+    return !m.second.removed && !k_.replica->core().conf().is_voter(m.first) && stores_log(m.first, laggards);
+  };
+  if (!is_possible() || std::ranges::any_of(k_.replica->machine().members(), has_second_copy)) {
+    noticed_ = never;
+    since_ = {};
+    if (std::exchange(is_stored_, false)) k_.disk.write({keep_only_copy_since({})}, false, nobody{});
+    return;
   }
-  // While the vote is moving, every member may be a voter.
-  if (latest == wall_time()) return void(noticed_ = never);
-  if (noticed_ != never) return;
-  noticed_ = k_.ctx.now.steady;
-  since_ = std::chrono::floor<std::chrono::seconds>(latest);
+  noticed_ = std::min(noticed_, now.steady);
+  if (since_ == wall_time()) since_ = std::chrono::floor<std::chrono::seconds>(now.wall);
+  if (since() && !std::exchange(is_stored_, true)) k_.disk.write({keep_only_copy_since(since_)}, true, nobody{});
 }
 
 std::optional<wall_time> only_copy::since() const {

@@ -11,9 +11,9 @@ namespace coterie::engine {
 
 class only_copy {
  public:
-  explicit only_copy(const kernel& k) : k_(k) {}
+  explicit only_copy(kernel& k) : k_(k), since_(k.initial.only_copy_since), is_stored_(since_ != wall_time()) {}
 
-  /// Returns false unless this node has a quorum of one voter, in a cluster with other members.
+  /// Returns false unless the cluster has one voter and other members.
   bool is_possible() const;
   /// It must be called regularly. `laggards` is read only while is_possible() holds.
   void watch(const std::map<node_id, observation>& laggards);
@@ -22,11 +22,12 @@ class only_copy {
   void add_condition(wire::conditions&) const;
 
  private:
-  std::optional<wall_time> stopped_storing(const machine::member_record&, const std::map<node_id, observation>&) const;
+  bool stores_log(node_id, const std::map<node_id, observation>& laggards) const;
 
-  const kernel& k_;
-  instant noticed_ = never;
-  wall_time since_;
+  kernel& k_;
+  instant noticed_ = never;  // Since then, this node has had a quorum and has seen no second copy.
+  wall_time since_;          // It is zero while there is a second copy, and survives restarts.
+  bool is_stored_;
 };
 
 }  // namespace coterie::engine

@@ -342,6 +342,10 @@ void node::dial_members() {
     if (all || conf.contains(ctx.self))
       for (const auto id : conf.members())
         if (all || id == replica->leader()) wanted.push_back(id);
+    // After a restart, gossip does not know the members that are away, and a replacement may have taken one's place.
+    if (const auto& state = replica->machine(); all && state.who().member_count() <= mesh_size)
+      for (const auto& [id, m] : state.members())
+        if (!m.removed && members.find(id) == nullptr) wanted.push_back(id);
     for (const auto id : relay.likely_parents()) wanted.push_back(id);
   }
   links.keep(wanted);

@@ -183,7 +183,7 @@ side_world restore(const test::memory_disk& copy, bool tail, const client_memory
   // With the same one the new nodes would draw the identities of the old ones.
   const auto seed = rng(plan.seed).fork().next();
   restored_cluster restored(plan.set, seed, trace);
-  auto home = make_home(copy, tail, {{}, seed | 1, node_id{seed, 1}, "a", {"10.0.0.1", 7400}, {}, {}, now, bug},
+  auto home = make_home(copy, tail, {{}, seed | 1, node_id{seed, 1}, "a", {"10.0.0.1", 7400}, {}, {}, now, {}, bug},
                         restored.limits());
   if (!home) return {};
   return restored.run(std::move(*home), before, now);

@@ -138,10 +138,10 @@ void keep_what_follows(const disk::image& image, recovered_state& r) {
 
 constexpr std::array<std::string_view, 5> end_names = {"left", "removed", "outdated", "given up", "forgotten"};
 constexpr std::string_view former_key = "former", others_key = "other_clusters", comparisons_key = "comparisons";
-constexpr std::string_view replacement_key = "replacement", old_voters_key = "old_voters";
+constexpr std::string_view replacement_key = "replacement", old_voters_key = "old_voters", only_copy_key = "only_copy";
 
 // meta keys: identity, node_key, boot_epoch, ended, acceptor, data_groups, level_held, passive, former, other_clusters,
-// replacement, old_voters, lease_grantor, comparisons; of the log hard_state, log_base, applied.
+// replacement, old_voters, only_copy, lease_grantor, comparisons; of the log hard_state, log_base, applied.
 result<void> load_log(const disk::image& image, recovered_state& r, bool salvage) {
   const auto in_meta = [&](std::string_view what) { return find(image.meta, as_text(log_meta_key(what))); };
   if (const auto* v = in_meta("hard_state")) {
@@ -273,6 +273,11 @@ former_cluster former_of(const recovered_state& r) {
 disk::op forget_former() { return disk::erase(disk::space::meta, to_bytes(former_key)); }
 disk::op keep_other_clusters(bytes b) { return disk::put(disk::space::meta, to_bytes(others_key), std::move(b)); }
 disk::op keep_replacement(bytes b) { return disk::put(disk::space::meta, to_bytes(replacement_key), std::move(b)); }
+
+disk::op keep_only_copy_since(wall_time t) {
+  return disk::put(disk::space::meta, to_bytes(only_copy_key),
+                   big_endian(static_cast<std::uint64_t>(t.time_since_epoch().count())));
+}
 
 disk::op keep_old_voters(const std::vector<address>& all) {
   if (all.empty()) return disk::erase(disk::space::meta, to_bytes(old_voters_key));
@@ -469,6 +474,8 @@ result<void> load_living(const disk::image& image, const bytes& identity, recove
   if (const auto* v = find(image.meta, others_key)) r.other_clusters = copy(*v);
   if (const auto* v = find(image.meta, replacement_key)) r.replacement = copy(*v);
   if (const auto* v = find(image.meta, old_voters_key)) r.old_voters = read_old_voters(as_text(*v));
+  if (const auto* v = find(image.meta, only_copy_key))
+    r.only_copy_since = wall_time(std::chrono::milliseconds(from_big_endian(*v).value_or(0)));
   if (const auto* v = find(image.meta, comparisons_key)) r.comparisons = read_comparisons(*v);
   if (const auto* v = find(image.meta, former_key); v != nullptr && v->size() == 16)
     r.former = {std::chrono::milliseconds(*from_big_endian(byte_view(*v).first(8))),

@@ -112,6 +112,7 @@ struct recovered_state {
   bytes replacement;     ///< as replacement.hpp keeps it
   /// The addresses of the origin's voters, in a copy that takes the place of a member and has never run.
   std::vector<address> old_voters;
+  wall_time only_copy_since;  ///< as node/only_copy.hpp keeps it
   comparison_history comparisons;
 };
 /// Nobody else ever had a place in its cluster, so that nobody else was promised anything by it.
@@ -123,6 +124,7 @@ bool never_used(const recovered_state&);
 former_cluster former_of(const recovered_state&);
 disk::op keep_other_clusters(bytes);
 disk::op keep_replacement(bytes);
+disk::op keep_only_copy_since(wall_time);
 /// Erases the list if it is empty.
 disk::op keep_old_voters(const std::vector<address>&);
 
