@@ -127,3 +127,4 @@ nav:
           - internals/decisions/0040-a-subscription-waits-for-its-executor.md
           - internals/decisions/0041-replicas-are-compared.md
           - internals/decisions/0042-task-processes-import-the-application.md
+          - internals/decisions/0043-a-node-without-a-key-checks-socket-owners.md

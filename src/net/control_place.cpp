@@ -36,6 +36,7 @@ bool is_short_enough(const fs::path& directory, std::string_view socket) {
 
 namespace {
 constexpr const char* folder = "coterie";
+constexpr const char* packaged_directory = "/run/coterie";
 
 fs::path own_temporary() { return fmt::format("/tmp/coterie-{}", ::geteuid()); }
 
@@ -86,7 +87,7 @@ fs::path control_directory() {
 std::vector<fs::path> control_directories() {
   const auto user = ::geteuid();
   std::vector<fs::path> all{control_directory(), fmt::format("/run/user/{}/coterie", user), own_temporary(),
-                            "/run/coterie"};
+                            packaged_directory};
   std::error_code ec;
   for (auto it = fs::directory_iterator("/run", ec); !ec && it != fs::directory_iterator(); it.increment(ec)) {
     std::error_code unseen;
@@ -134,12 +135,13 @@ bool socket_answers(const fs::path& p) {
   return !dead;
 }
 
-std::vector<fs::path> live_sockets(const fs::path& directory) {
+std::vector<fs::path> live_sockets(const fs::path& directory, node_owner wanted) {
   std::vector<fs::path> live;
   std::error_code ec;
   if (!fs::is_directory(directory, ec)) return live;
   const bool ours = secure_directory(directory).has_value();
   if (!ours && !is_of_a_user(directory)) return live;
+  if ((ours || directory == packaged_directory) != (wanted == node_owner::own)) return live;
   for (auto it = fs::directory_iterator(directory, ec); !ec && it != fs::directory_iterator(); it.increment(ec)) {
     const auto& p = it->path();
     if (!is_of_a_node(p)) continue;

@@ -34,8 +34,11 @@ result<void> secure_directory(const std::filesystem::path&);
 /// Whether a process listens on this socket (or behind this link). False only when that is certain.
 bool socket_answers(const std::filesystem::path&);
 
+/// `own` means this user's nodes, and for root also the packaged one. Only root finds those of `others`.
+enum class node_owner : bool { own, others };
+
 /// The sockets and links NAME-PID.sock in the directory that answer, sorted; those that do not are removed, unless it
 /// is another user's, and so are dead NAME-PID.api. All else stays as it is. Empty when the directory can't be trusted.
-std::vector<std::filesystem::path> live_sockets(const std::filesystem::path& directory);
+std::vector<std::filesystem::path> live_sockets(const std::filesystem::path& directory, node_owner = node_owner::own);
 
 }  // namespace coterie::net

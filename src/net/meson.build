@@ -14,6 +14,7 @@ sources = files(
   'resolver.cpp',
   'routes.cpp',
   'sealed_port.cpp',
+  'socket_owners.cpp',
   'strangers.cpp',
   'transport.cpp',
 )

@@ -32,6 +32,7 @@
 #include "net/resolver.hpp"
 #include "net/routes.hpp"
 #include "net/sealed_port.hpp"
+#include "net/socket_owners.hpp"
 #include "net/sockets.hpp"
 #include "net/strangers.hpp"
 #include "secure/tls.hpp"
@@ -128,6 +129,7 @@ struct transport::impl : std::enable_shared_from_this<transport::impl> {
     bool silent = false;   ///< accepted, and no frame has come
     bool known = true;     ///< `up` was told; not before it has shown a key, where there are keys
     address from{}, to{};  ///< of an accepted one; of a dialled one
+    owner_check owner{};   ///< It decides about an accepted stream that turns out to be unencrypted.
   };
 
   impl(asio::io_context& io, transport_options o, handlers h)
@@ -168,6 +170,7 @@ struct transport::impl : std::enable_shared_from_this<transport::impl> {
   void fail_later(std::uint64_t id, const char* reason);
   std::shared_ptr<frame_stream> make_stream(std::uint64_t id, tcp::socket, bool dials, bool encrypted);
   void on_trusted(std::uint64_t id);
+  void note_refusal(const std::string& peer, const owner_check&);
   void end_silent(std::uint64_t id);
   void end_oldest_silent();
   void on_frame(std::uint64_t id, bytes);
@@ -192,6 +195,7 @@ struct transport::impl : std::enable_shared_from_this<transport::impl> {
   std::shared_ptr<resolver> resolver_;
   std::shared_ptr<stream_group> group_;
   std::shared_ptr<datagram_port> udp_;
+  std::shared_ptr<socket_owners> owners_;  // null if a peer's user does not matter
   sealed_port datagrams_;
   std::shared_ptr<const secure::tls_setup> tls_;  // null without keys
   net::strangers strangers_, refused_frames_;
@@ -244,7 +248,8 @@ result<void> transport::impl::bind() {
                                      if (const auto self = weak.lock(); self && !self->stopped_)
                                        self->on_.dropped(count);
                                    }});
-  datagrams_.attach(udp_);
+  if (opt_.own_user_only && (!opt_.keys || (opt_.plain_too && unmapped(bound_host_).is_loopback())))
+    owners_ = std::make_shared<socket_owners>();
   const int attempts = opt_.bind.port == 0 ? port_attempts : 1;
   result<void> done;
   for (int i = 0; i < attempts; ++i) {
@@ -253,7 +258,10 @@ result<void> transport::impl::bind() {
     const auto port = acceptor_.local_endpoint(ec).port();
     bound_ = to_address(bound_host_, port);
     ec = udp_->bind({bound_host_, port});
-    if (!ec) return {};
+    if (!ec) {
+      datagrams_.attach(udp_, owners_);
+      return {};
+    }
     done = bind_failed(bound_, ec);
     if (ec != asio::error::address_in_use) return done;
   }
@@ -296,10 +304,12 @@ void transport::impl::accepted(tcp::socket s) {
   std::error_code ec;
   const auto remote = s.remote_endpoint(ec);
   if (ec) return;  // gone already
+  auto owner = owners_ ? owners_->check_connection(s.native_handle(), false) : owner_check();
+  if (!tls_ && !owner.is_admitted()) return note_refusal(to_address(remote).host, owner);
   const auto id = ++last_accepted_;
   silent_.emplace_back(clock::now() + opt_.silent_timeout, id);
   const auto stream = make_stream(id, std::move(s), false, tls_ != nullptr);
-  streams_[id] = {stream, true, false, to_address(remote)};
+  streams_[id] = {stream, true, false, to_address(remote), {}, std::move(owner)};
   ++silent_count_;
   if (!tls_) on_trusted(id);
   stream->start();
@@ -316,12 +326,23 @@ void transport::impl::on_trusted(std::uint64_t id) {
   const auto it = streams_.find(id);
   if (it == streams_.end()) return;
   if (!it->second.stream->trusted_by(tls_.get())) return close(id);
+  if (!it->second.stream->encrypted() && !it->second.owner.is_admitted()) {
+    note_refusal(it->second.from.host, it->second.owner);
+    it->second.stream->abort();
+    return remove(it);
+  }
   it->second.known = true;
   on_.up(id, {.dialled = false,
               .remote = it->second.from,
               .encrypted = it->second.stream->encrypted(),
               .names = it->second.stream->names(),
               .channel = it->second.stream->channel()});
+}
+
+void transport::impl::note_refusal(const std::string& peer, const owner_check& owner) {
+  if (!owner.is_refused()) return;
+  stats_.add("secure.stream_refused");
+  note_stranger(peer, "is refused: " + owner.text());
 }
 
 std::shared_ptr<frame_stream> transport::impl::make_stream(std::uint64_t id, tcp::socket s, bool dials,
@@ -362,7 +383,7 @@ void transport::impl::on_end(std::uint64_t id, const stream_end& end) {
   const auto it = streams_.find(id);
   if (it == streams_.end()) return;
   stats_.add(counter_of(end.why));
-  const auto [stream, silent, known, from, to] = it->second;
+  const auto [stream, silent, known, from, to, owner] = it->second;
   remove(it);
   const bool stranger = end.why == stream_end::cause::not_trusted || end.why == stream_end::cause::unencrypted;
   if (stranger)
@@ -461,6 +482,12 @@ void transport::impl::connected(const std::shared_ptr<attempt>& a, connection_ra
   a->others = std::move(w.others);
   if (const auto ec = watch_anew(w.socket)) return try_others(a, ec.message());
   const bool encrypted = tls_ && !a->plainly;
+  const auto owner = owners_ && !encrypted ? owners_->check_connection(w.socket.native_handle(), true) : owner_check();
+  if (!owner.is_admitted()) {
+    note_refusal(a->to.str(), owner);
+    std::erase_if(a->others, [&](const route& r) { return r.to == a->taken.to; });
+    return try_others(a, owner.is_refused() ? owner.text() : "closed by the other side");
+  }
   a->stream = make_stream(a->id, std::move(w.socket), true, encrypted);
   if (encrypted) {
     a->timer.expires_at(w.deadline);

@@ -36,6 +36,8 @@ struct transport_options {
   std::shared_ptr<const secure::keyring> keys{};     ///< with them all is encrypted, and others are refused
   secure::certified certificates{};                  ///< beside keys: streams go by them
   bool plain_too = false;                            ///< others are not refused, and are talked to as they talk
+  /// Only this process's user may communicate without encryption. With keys, this applies only on loopback.
+  bool own_user_only = false;
   std::vector<address> seeds{};  ///< Their host names are resolved again whenever the resolver's answer expires.
 };
 
@@ -61,7 +63,7 @@ class transport {
     std::function<void(const address& to)> unreachable;
     /// The system threw so many datagrams away since it was told last: the buffer was full.
     std::function<void(std::uint32_t count)> dropped;
-    /// Somebody has no key in common with this node: told once a minute for each host and reason, in a sentence.
+    /// Describes a peer that was refused for its key or its user, at most once a minute for each host and reason.
     std::function<void(const std::string&)> stranger{};
     /// A seed's name has resolved for the first time, or its expand_seed() has changed.
     std::function<void(const address& seed, const std::vector<address>& several)> seed_resolved{};
@@ -98,7 +100,7 @@ class transport {
   void stop(bool politely = false);
 
   std::size_t streams() const;
-  /// Who came without a key in common within the last minute, a sentence each.
+  /// Returns a sentence for each peer that was refused for its key or its user within the last minute.
   std::vector<std::string> strangers() const;
   /// net.*: what was refused, dropped, malformed. Of the datagram socket: udp.*; of keys: secure.*.
   counters stats() const;

@@ -172,6 +172,8 @@ inline constexpr std::array known_counters = std::to_array<counter_info>({
     {"replica.differences", "Comparisons of the replicas in which this node's replica was found different"},
     {"secure.changed",
      "UDP datagrams that failed authentication because they were altered or use another cluster name"},
+    {"secure.other_user",
+     "Unencrypted UDP datagrams dropped because the peer's socket did not belong to this node's user"},
     {"secure.plain",
      "Unencrypted UDP datagrams received while this node has a cluster key, whether accepted or rejected"},
     {"secure.replayed", "Encrypted UDP datagrams rejected as replays"},

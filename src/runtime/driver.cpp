@@ -221,6 +221,7 @@ result<void> driver::impl::start() {
                                      .keys = proof.keys,
                                      .certificates = proof.certificates,
                                      .plain_too = opt.accept_unencrypted,
+                                     .own_user_only = !opt.insecure,
                                      .seeds = opt.engine.seeds};
   auto home = open_home(opt, &peers);
   if (!home) return tl::unexpected(with_advice(home.error()));
@@ -250,7 +251,7 @@ result<void> driver::impl::start() {
   asks = opt.engine.rejoin && home->has_cluster;
   has_settled = !asks;
   // With any other advertised address, the condition `unencrypted` says this.
-  if (!proof.keys && !bound.is_loopback() && opt.engine.advertise.is_loopback())
+  if (!proof.keys && opt.insecure && opt.engine.advertise.is_loopback())
     log(log_level::warn,
         fmt::format(
             "listening on {} without encryption: anyone who can reach this address can read and change everything",

@@ -16,6 +16,7 @@
 #include "net/control_place.hpp"
 #include "net/endpoint.hpp"
 #include "net/host_names.hpp"
+#include "net/socket_owners.hpp"
 #include "runtime/credentials.hpp"
 #include "runtime/rejoining.hpp"
 #include "runtime/survey.hpp"
@@ -204,6 +205,17 @@ void resolve_data_directory(driver_options& o) {
   o.engine.data_directory = o.home.string();
 }
 
+/// A node that cannot check its peers' users refuses every connection, even its own, so it can use no seed.
+result<void> check_peer_users(const driver_options& o) {
+  if (o.insecure || o.has_key() || o.engine.seeds.empty()) return {};
+  const net::socket_owners owners;
+  if (owners.problem().empty()) return {};
+  return fail(errc::bad_argument,
+              fmt::format("a node admits only its own user without a key, but the users of its seeds cannot be "
+                          "checked, because {}: set --key or --insecure on all nodes",
+                          owners.problem()));
+}
+
 }  // namespace
 
 result<void> check(driver_options& o) {
@@ -236,7 +248,8 @@ result<void> check(driver_options& o) {
   if (o.control && !o.has_key())
     return fail(errc::bad_argument, "--control requires a cluster key: set the key file with --key");
   if (auto ok = check_api(o); !ok) return ok;
-  return check_bind(o);
+  if (auto ok = check_bind(o); !ok) return ok;
+  return check_peer_users(o);
 }
 
 result<void> dry_start(driver_options o) {

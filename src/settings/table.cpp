@@ -87,8 +87,8 @@ constexpr setting rows[] = {
      "Accept nodes that have the cluster key but no certificate yet; use this while you enable mutual TLS in a running "
      "cluster"},
     {"insecure", &values::insecure, any, security_heading, "",
-     "Allow the node to listen on a non-loopback address without encryption (that is, without --key)", "",
-     "Traffic is then unencrypted, so use this only on a trusted network."},
+     "Admit nodes of other users and other machines without a cluster key, and allow --api without a certificate", "",
+     "Anyone who can reach the node's port then has full access, so use this only on a trusted network."},
     {"control", &values::control, an_address{}, monitoring_heading, "HOST[:PORT]",
      "Listen for remote CLI connections on this address; the default port is 7410. Clients authenticate with the "
      "cluster key",

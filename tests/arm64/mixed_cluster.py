@@ -25,7 +25,7 @@ NAMES = ["a", "z", "é", "日本"]
 def start(c, emulated):
     for name in "abc":
         c.inside, c.program = ([EMULATOR], PROGRAM) if name in emulated else ([], None)
-        c.start(name)
+        c.start(name, "--insecure")  # Under qemu, a node cannot check the owners of sockets.
     c.inside, c.program = [], None
     c.all_ready()
     c.wait(3)
@@ -47,6 +47,7 @@ def verify(c, when):
 
 def run_readme_program(c):
     source = re.search(r"^```cpp\n(.*?)^```", (ROOT / "README.md").read_text(), re.M | re.S)[1]
+    source = source.replace('.set("name", "shop")', '.set("name", "shop").set("insecure", true)')
     ports = dict(zip("1234", [*c.ports.values(), *free_ports(1)]))
     (c.folder / "shop.cpp").write_text(re.sub(r":745(\d)", lambda found: f":{ports[found[1]]}", source))
     subprocess.run([*COMPILER, "-std=c++20", "shop.cpp", "-o", "order", f"-I{ROOT}/include", LIBRARY, f"-Wl,-rpath,{LIBRARY.parent}",

@@ -27,7 +27,7 @@ sys.path.insert(0, str(HERE.parent / "integration"))
 
 from client_builds import java_jar  # noqa: E402
 from java_names import check_names  # noqa: E402
-from nodes import COTERIE, LONG_TIMERS, TIMING, check, cluster, finish, workspace  # noqa: E402
+from nodes import COTERIE, LONG_TIMERS, TIMING, check, cluster, finish, skip, workspace  # noqa: E402
 from ports import free_ports  # noqa: E402
 
 SOURCE = HERE.parent.parent / "src/clients/java"
@@ -151,6 +151,9 @@ def report(results: pathlib.Path, classes: list[str]) -> None:
     for case in cases:
         problems = [part.text or part.tag for part in case if part.tag in ("failure", "error", "skipped")]
         name, seconds = re.sub(r"\(.*\)", "", case.attrib["name"]), float(case.attrib["time"])
+        if "it needs root" in case.findtext("skipped", ""):
+            skip(name, "it needs root")
+            continue
         check(f"{case.attrib['classname'].rpartition('.')[2]}.{name}" + (f" ({seconds:.0f} s)" if seconds >= 3 else ""),
               not problems, re.sub(r"\tat (org|java)\..*", "", "".join(problems)))
     absent = {CLASSES[name] for name in classes} - {case.attrib["classname"] for case in cases}

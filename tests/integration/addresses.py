@@ -151,15 +151,15 @@ def own_names(folder: pathlib.Path) -> None:
         subprocess.run(["umount", "/etc/hosts"], check=True)
 
 
-def disable_ipv6() -> bool:
-    """Makes socket(AF_INET6) fail in this process and its children, as it does under ipv6.disable=1."""
+def disable_family(family: int) -> bool:
+    """Makes socket(family) fail in this process and its children, as ipv6.disable=1 and RestrictAddressFamilies do."""
     socket_call = {"x86_64": 41, "aarch64": 198}.get(platform.machine())
     if socket_call is None:
         return False
     load, jump_if_equal, give = 0x20, 0x15, 0x06
     call_number, first_argument, with_errno, allow = 0, 16, 0x0005_0000, 0x7FFF_0000
     program = [(load, 0, 0, call_number), (jump_if_equal, 0, 3, socket_call),
-               (load, 0, 0, first_argument), (jump_if_equal, 0, 1, socket.AF_INET6),
+               (load, 0, 0, first_argument), (jump_if_equal, 0, 1, family),
                (give, 0, 0, with_errno | errno.EAFNOSUPPORT), (give, 0, 0, allow)]
     code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *line) for line in program))
     set_seccomp, filter_mode = 22, 2
@@ -172,7 +172,7 @@ def accepts(port: int) -> bool:
 
 
 def without_ipv6(folder: pathlib.Path) -> None:
-    if not disable_ipv6():
+    if not disable_family(socket.AF_INET6):
         return skip("listeners without IPv6", "no seccomp filter can be installed on this machine")
     c = cluster(folder, "a")
     c.hosts["a"] = "[::]"

@@ -145,10 +145,10 @@ def external(folder):
 
 
 def production_and_development(folder):
-    web = Application(single(folder / "data"), environment={"COTERIE_DEVELOPMENT": "1"})
+    web = Application(single(folder / "data") | {"insecure": True}, environment={"COTERIE_DEVELOPMENT": "1"})
     ready = web.ready()
     same("data overrides the variable", (ready["data"], ready["development"]), (str(folder / "data"), False))
-    check("a node without a key gets a warning", web.logged("has no cluster key"), web.lines)
+    check("an insecure node without a key gets a warning", web.logged("has no cluster key"), web.lines)
     explicit = Application({"development": True}, cwd=folder, environment={"HOME": str(folder), "XDG_STATE_HOME": ""})
     ready = explicit.outcome()
     check("development can be requested", ready.get("development") and not explicit.logged("has no cluster key"), explicit.lines)

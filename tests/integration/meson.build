@@ -57,6 +57,7 @@ scripts = [
   'non_voters.py',
   'observers.py',
   'operating.py',
+  'own_user.py',
   'package_scripts.py',
   'pair.py',
   'questions.py',

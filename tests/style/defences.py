@@ -35,6 +35,8 @@ DEFENCES = [
     # Who gets in
     Defence("a node without a key is for loopback", "src/runtime/start.cpp", "!o.insecure && !o.has_key() &&", "false &&",
             *unit("runtime", "start refuses what can't work*")),
+    Defence("a node without a key admits only its own user", "src/runtime/driver.cpp", ".own_user_only = !opt.insecure,", "",
+            COMMAND, ["own_user.py"]),
     Defence("a key file is for its owner", "src/secure/safe_file.cpp", "(about.st_mode & 077) == 0 ||", "true ||",
             *unit("secure", "a key file is for its owner*")),
     Defence("datagrams are authenticated", "src/secure/datagram_guard.cpp",

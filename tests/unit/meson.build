@@ -8,7 +8,7 @@ computing = ['api', 'linearizability', 'local', 'net', 'raft', 'runtime', 'store
 single_threaded = ['calendar', 'raft', 'swim', 'machine', 'wire', 'engine', 'linearizability']
 # The cases with this tag are a test of their own, in the suite of that name.
 tags = {'api': 'timing', 'net': 'timing', 'secure': 'privileged'}
-# The cases with the tag `native` need what qemu lacks: starting their own program again, madvise() flags or SO_RXQ_OVFL.
+# The cases with the tag `native` need what qemu lacks: starting their own program again, madvise() flags, sock_diag or SO_RXQ_OVFL.
 excluded = meson.is_cross_build() ? '~[.]~[native]' : '~[.]'
 foreach folder : ['base', 'calendar', 'zones', 'raft', 'swim', 'machine', 'wire', 'engine', 'local', 'threads', 'store', 'secure', 'net',
   'render', 'gateway', 'settings', 'runtime', 'api', 'command', 'linearizability']

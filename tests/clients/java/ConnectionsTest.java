@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static support.Waiting.eventually;
 
 import java.io.IOException;
@@ -51,6 +52,22 @@ final class ConnectionsTest extends Fixture {
     try (var client = with(session)) {
       assertEquals(3, client.members().size());
     }
+  }
+
+  @Test
+  void rootChoosesThePackagedNodeButNoOtherUsers() throws Exception {
+    assumeTrue(Files.getAttribute(FOLDER, "unix:uid").equals(0), "it needs root");
+    var root = FOLDER.resolve("users");
+    var builder = Coterie.builder().timeout(LONG);
+    for (var name : List.of("run/user/54321/coterie", "run/shop/coterie", "tmp/coterie-0",
+        "run/coterie")) {
+      fails("no_node", () -> builder.connect(Map.of(), root));
+      var directory = Files.createDirectories(root.resolve(name));
+      Files.createSymbolicLink(directory.resolve("a-1.api"), FOLDER.resolve("a/api.sock"));
+      Files.setPosixFilePermissions(directory, PosixFilePermissions.fromString("rwx------"));
+      Files.setAttribute(directory, "unix:uid", 54_321);
+    }
+    builder.connect(Map.of(), root).close();
   }
 
   @Test

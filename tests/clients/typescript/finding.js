@@ -1,6 +1,6 @@
 // Addresses, the environment, control directories, TLS and tokens.
 import assert from "node:assert/strict";
-import { chmodSync, mkdtempSync, symlinkSync } from "node:fs";
+import { chmodSync, chownSync, mkdtempSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { mock } from "node:test";
@@ -32,6 +32,11 @@ await test("several clusters, none, dead links, a directory that others can writ
   await assert.rejects(discover([directory]), /no node.*coterie dev/);
   symlinkSync(`${one.s.data}/api.sock`, join(directory, "s-2.api"));
   assert.equal((await discover([directory])).length, 1);
+  if (process.geteuid() === 0) {
+    chownSync(directory, 54_321, 54_321);
+    await assert.rejects(discover([directory]), { code: "unavailable" });
+    chownSync(directory, 0, 0);
+  }
   chmodSync(directory, 0o777);
   await assert.rejects(discover([directory]), { code: "unavailable" });
 });

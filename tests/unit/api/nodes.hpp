@@ -15,6 +15,7 @@
 #include "coterie/coterie.hpp"
 #include "support/eventually.hpp"
 #include "support/log_file.hpp"
+#include "support/socket_diagnostics.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace coterie::test {
@@ -72,6 +73,7 @@ inline node start_node(const std::string& name, const std::filesystem::path& hom
   s.set("name", name).set("seeds", seeds).set("bind", o.bind).set("data", home / name).set("bootstrap", seeds.empty());
   s.set("session-ttl", o.session_ttl).set("call-timeout", o.call_timeout).set("drain-delay", o.drain_delay);
   s.set("gossip-only", o.gossip_only).set("passive", o.passive).run_callbacks_on(o.callbacks);
+  if (!has_socket_diagnostics()) s.set("insecure", true);
   s.on_log_message(
       [file = log_file(home / (name + ".log")), also = o.log](log_severity severity, const std::string& message) {
         const auto line = to_string(severity) + (" " + message);

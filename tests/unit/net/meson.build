@@ -3,6 +3,7 @@ sources = files(
   'host_names_test.cpp',
   'keys_test.cpp',
   'loopback_test.cpp',
+  'owners_test.cpp',
   'routes_test.cpp',
   'transport_test.cpp',
 )

@@ -25,6 +25,7 @@
 #include "support/catch.hpp"
 #include "support/eventually.hpp"
 #include "support/log_file.hpp"
+#include "support/socket_diagnostics.hpp"
 #include "support/temporary_directory.hpp"
 #include "unit/runtime/wal_damage.hpp"
 #include "wire/codec.hpp"
@@ -346,6 +347,7 @@ TEST_CASE("calls that wait are refused on the loop, and answered when the node g
   fixture f;
   auto o = f.options("a");  // one seed of two: it never forms
   o.engine.seeds = {{"127.0.0.1", 1}, {"127.0.0.1", 2}};
+  o.insecure = !test::has_socket_diagnostics();
   auto d = started(o);
   std::promise<errc> inside;
   d->post([&] { inside.set_value(d->on_loop_thread() ? code_of(d->ask(wire::get_status{})) : errc{}); });
@@ -398,6 +400,7 @@ TEST_CASE("three nodes form one cluster and exclude each other from a lock") {
   for (std::size_t i = 0; i < 3; ++i) {
     auto o = f.options(std::string(1, static_cast<char>('a' + i)), ports[i]);
     o.engine.seeds = seeds;
+    o.insecure = !test::has_socket_diagnostics();
     nodes.push_back(started(o));
   }
   std::vector<cluster_id> ids;

@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "commands.hpp"
+#include "net/socket_owners.hpp"
 #include "run/local_cluster.hpp"
 #include "services/jobs/protocol.hpp"
 #include "services/journals/protocol.hpp"
@@ -370,7 +371,12 @@ class show_case {
   };
   const common& common_;
   const dev_options& opt_;
-  local_cluster cluster_{{.nodes = opt_.nodes, .data = opt_.data, .cluster = "dev", .shown = true}};
+  // Nodes that cannot check each other's user need a key.
+  local_cluster cluster_{{.nodes = opt_.nodes,
+                          .data = opt_.data,
+                          .cluster = "dev",
+                          .keyed = !net::socket_owners().problem().empty(),
+                          .shown = true}};
   signal_queue signals_;
   std::vector<dev_node> nodes_;
   shown shown_;

@@ -59,19 +59,45 @@ std::optional<fs::path> by_address(const std::vector<found_node>& nodes, const s
   return std::nullopt;
 }
 
+std::vector<found_node> nodes_in(const std::vector<fs::path>& directories, net::node_owner owner) {
+  std::vector<found_node> r;
+  for (const auto& d : directories)
+    for (auto& p : net::live_sockets(d, owner)) r.push_back({node_of(p), p});
+  return r;
+}
+
+/// Returns the socket of the node with this name or address, and throws if several nodes have the name.
+std::optional<fs::path> select_node(const std::vector<found_node>& nodes, const std::string& said, ms patience) {
+  std::vector<found_node> named;
+  std::copy_if(nodes.begin(), nodes.end(), std::back_inserter(named), [&](const auto& n) { return n.name == said; });
+  if (named.size() > 1)
+    throw command_error(
+        wrong_usage, fmt::format("{} nodes are called {}: choose one by passing its socket to --node:{}", named.size(),
+                                 said, list(named)));
+  if (named.size() == 1) return named.front().socket;
+  return said.find(':') != std::string::npos ? by_address(nodes, said, patience) : std::nullopt;
+}
+
+command_error no_own_node() {
+  if (const char* api = std::getenv("COTERIE_API"); api != nullptr && is_url(api))
+    return {no_node, fmt::format("no node of this user is running, and {}", needs_control_connection().what())};
+  if (const auto others = nodes_in(net::control_directories(), net::node_owner::others); !others.empty())
+    return {no_node,
+            "no node of this user is running, and neither is the packaged one: start it, or pass the socket "
+            "of one of these other users' nodes to --node:" +
+                list(others)};
+  return {no_node, fmt::format("no node of this user is running (looked in {}): start one with `coterie run`, or "
+                               "specify its socket with --node",
+                               net::control_directory().string())};
+}
+
 }  // namespace
 
 std::vector<found_node> running_nodes(const std::string& name) {
-  const auto in = [&](const std::vector<fs::path>& directories) {
-    std::vector<found_node> r;
-    for (const auto& d : directories)
-      for (auto& p : net::live_sockets(d)) r.push_back({node_of(p), p});
-    return r;
-  };
-  auto near = in({net::control_directory()});
+  auto near = nodes_in({net::control_directory()}, net::node_owner::own);
   const bool found =
       std::any_of(near.begin(), near.end(), [&](const auto& n) { return name.empty() || n.name == name; });
-  return found ? near : in(net::control_directories());
+  return found ? near : nodes_in(net::control_directories(), net::node_owner::own);
 }
 
 std::string named_node(const std::string& option) {
@@ -108,30 +134,19 @@ fs::path find_node(const std::string& given, ms patience) {
   std::error_code ec;
   if (said.find('/') != std::string::npos || said.ends_with(".sock"))
     return fs::is_directory(said, ec) ? fs::path(said) / "control.sock" : fs::path(said);
-  const auto nodes = running_nodes(said);
+  auto nodes = running_nodes(said);
   if (said.empty()) {
-    if (const char* api = std::getenv("COTERIE_API"); nodes.empty() && api != nullptr && is_url(api))
-      throw command_error(no_node,
-                          fmt::format("no node of this user is running, and {}", needs_control_connection().what()));
-    if (nodes.empty())
-      throw command_error(no_node, fmt::format("no node of this user is running (looked in {}): start one with "
-                                               "`coterie run`, or specify its socket with --node",
-                                               net::control_directory().string()));
+    if (nodes.empty()) throw no_own_node();
     if (nodes.size() > 1)
       throw command_error(wrong_usage,
                           fmt::format("{} nodes of this user are running: choose one with --node or COTERIE_NODE:{}",
                                       nodes.size(), list(nodes)));
     return nodes.front().socket;
   }
-  std::vector<found_node> named;
-  std::copy_if(nodes.begin(), nodes.end(), std::back_inserter(named), [&](const auto& n) { return n.name == said; });
-  if (named.size() > 1)
-    throw command_error(
-        wrong_usage, fmt::format("{} nodes are called {}: choose one by passing its socket to --node:{}", named.size(),
-                                 said, list(named)));
-  if (named.size() == 1) return named.front().socket;
-  if (said.find(':') != std::string::npos)
-    if (auto p = by_address(nodes, said, patience)) return *p;
+  if (auto p = select_node(nodes, said, patience)) return *p;
+  const auto others = nodes_in(net::control_directories(), net::node_owner::others);
+  if (auto p = select_node(others, said, patience)) return *p;
+  nodes.insert(nodes.end(), others.begin(), others.end());
   // A name without a dot or a colon may be a host, but is more likely a local node that is stopped.
   const bool is_address = said.find_first_of(".:") != std::string::npos;
   throw command_error(

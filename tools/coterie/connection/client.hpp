@@ -35,8 +35,8 @@ struct found_node {
   std::string name;
   std::filesystem::path socket;
 };
-/// The nodes of this user that answer: those of this session, or where none of them has the name, all that can be
-/// reached.
+/// Returns the running nodes of this session or, if none of them has the name, all of this user's. For root, those
+/// include the packaged node.
 std::vector<found_node> running_nodes(const std::string& name = {});
 /// Returns the value of --node, or else that of COTERIE_NODE, or an empty string.
 std::string named_node(const std::string& option);
@@ -47,7 +47,7 @@ command_error needs_control_connection();
 /// Returns the error for a request that changes nothing and got no response in time.
 command_error timeout_error(ms timeout);
 /// The socket for what the user said: a path, a directory, a name or an address; the only running node when it is
-/// empty.
+/// empty. For root, a name or an address that none of running_nodes() has can select another user's node.
 std::filesystem::path find_node(const std::string& said, ms patience);
 /// From now on nodes are reached on other machines, by the address of their --control. Throws what is wrong with the
 /// file.

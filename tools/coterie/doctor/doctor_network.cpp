@@ -21,6 +21,7 @@
 #include "net/host_names.hpp"
 #include "net/loopback.hpp"
 #include "net/routes.hpp"
+#include "net/socket_owners.hpp"
 #include "secure/certificate_files.hpp"
 #include "secure/key_file.hpp"
 #include "settings/seeds.hpp"
@@ -130,7 +131,7 @@ finding advertised(const net::own_addresses& own, const std::vector<address>& se
   return {check, verdict::ok, at.str() + (at.is_loopback() ? ": reachable from this machine only" : ""), ""};
 }
 
-finding encryption(const address& bind, const run_options& o) {
+finding encryption(const net::own_addresses& own, const run_options& o) {
   const bool is_variable = o.from.contains("key-data") && o.from.at("key-data").starts_with('$');
   const std::string key_data = is_variable ? "COTERIE_NODE_KEY_DATA" : "the setting key-data";
   if (o.key_data || !o.key_file.empty())
@@ -138,9 +139,15 @@ finding encryption(const address& bind, const run_options& o) {
             fmt::format("with the keys in {}{}", o.key_data ? key_data : o.key_file.string(),
                         o.accept_unencrypted ? ", but unencrypted traffic is accepted too" : ""),
             o.accept_unencrypted ? "remove --accept-unencrypted once all nodes have the key" : ""};
-  if (bind.is_loopback()) return {"encryption", verdict::ok, "none, and only this machine can connect", ""};
-  return {"encryption", verdict::warning, fmt::format("none: anyone who can reach port {} has full access", bind.port),
-          "give all nodes a key, see docs/how-to/tls-and-authentication.md"};
+  const std::string remedy = "give all nodes a key, see docs/how-to/tls-and-authentication.md";
+  const auto bound = net::numeric(own.bound);
+  if (o.insecure || !bound || !net::unmapped(*bound).is_loopback())
+    return {"encryption", verdict::warning,
+            fmt::format("none: anyone who can reach port {} has full access", own.bind.port), remedy};
+  if (const net::socket_owners owners; !owners.problem().empty())
+    return {"encryption", verdict::warning, "none, and no other node can join, because " + owners.problem(),
+            "to add nodes, set --key or --insecure on all of them"};
+  return {"encryption", verdict::ok, "none, and only the node's user on this machine can connect", ""};
 }
 
 // ---- seeds ---------------------------------------------------------------------------------------------------------
@@ -173,6 +180,7 @@ finding seed(const neighbourhood& n, const seed_answer& a) {
   if (!a.connected)
     return says(verdict::warning, fmt::format("does not answer ({})", a.why),
                 fmt::format("start it, or open port {} for TCP and UDP", a.at.port));
+  if (a.owner.is_refused()) return says(verdict::wrong, "is refused: " + a.owner.reason, a.owner.remedy);
   if (!a.hello)
     return says(verdict::wrong, "is reachable, but " + a.why,
                 "check what listens at that address, or correct the seed");
@@ -258,14 +266,15 @@ findings check_network(const looked_at& l, ms patience) {
   n.seeds = listed.addresses;
   std::sort(n.seeds.begin(), n.seeds.end());
   all.push_back(advertised(n.own, n.seeds));
-  all.push_back(encryption(*bind, o));
+  all.push_back(encryption(n.own, o));
   if (n.seeds.empty()) return all;
   if (o.key_data && o.key_data->view().empty()) {
     all.push_back({"seed", verdict::warning, "not checked, because the node's key is not in a file",
                    "set COTERIE_NODE_KEY_DATA for this command too"});
     return all;
   }
-  probe_options how{.bound = n.own.bound, .each_address = o.bootstrap_expect != 0};
+  probe_options how{
+      .bound = n.own.bound, .each_address = o.bootstrap_expect != 0, .own_user_only = !o.has_key() && !o.insecure};
   if (o.key_data || !o.key_file.empty()) {
     const auto keys = secure::load_keys(o.key_file, o.key_data, o.cluster);
     if (!keys) {

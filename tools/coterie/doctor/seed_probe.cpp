@@ -78,8 +78,9 @@ void listen_to_it(listener& node, seed_answer& a, const secure::tls_setup* keys)
   if (!node.read_exactly(header)) {
     a.why = !node.refusal().empty() ? node.refusal()
             : !node.silent()        ? "the program that answers is not a coterie node"
-            : keys == nullptr       ? "it does not respond: it hangs, requires a key, or is not a coterie node"
-                                    : "it does not respond: it hangs, has no key, or is not a coterie node";
+            : keys == nullptr
+                ? "it does not respond: it hangs, requires a key, admits only its own user, or is not a coterie node"
+                : "it does not respond: it hangs, has no key, or is not a coterie node";
     return;
   }
   a.why = "the program that answers is not a coterie node";
@@ -110,6 +111,11 @@ void connect_to(seed_answer& a, const probe_options& o) {
     }
     a.connected = true;
     a.took = std::chrono::ceil<ms>(std::chrono::steady_clock::now() - c.began);
+    if (o.own_user_only) a.owner = net::socket_owners().check_connection(s.fd, true);
+    if (a.owner.is_refused()) {
+      routes = std::move(c.others);
+      continue;
+    }
     listener node(s.fd, o.tls.get(), std::min(c.began + timeout, end));
     listen_to_it(node, a, o.tls.get());
     if (a.hello) a.datagrams = probe_datagrams({c.taken.to, all, o.bound, s.fd, *a.hello, o.keys});

@@ -10,6 +10,7 @@
 #include "base/address.hpp"
 #include "connection/client.hpp"
 #include "doctor/datagram_probe.hpp"
+#include "net/socket_owners.hpp"
 #include "secure/tls.hpp"
 #include "wire/peer.hpp"
 
@@ -23,6 +24,7 @@ struct seed_answer {
   std::optional<swim::hello> hello;  ///< of a node
   ms took{};                         ///< until it was connected
   datagram_report datagrams{};
+  net::owner_check owner{};  ///< It is a refusal if the node would not admit the seed's user.
 };
 
 /// Returns the numeric addresses of a host, or none if it does not resolve. Blocks as long as the resolver does.
@@ -33,6 +35,7 @@ struct probe_options {
   std::shared_ptr<const secure::tls_setup> tls{};
   std::string bound{};        ///< The numeric address that the node listens on, and from which it connects.
   bool each_address = false;  ///< A name that leads to several nodes gets an answer for each address.
+  bool own_user_only = false;
   /// For the lookup and the first route of a seed. Each later route gets as much time, within twice that time in all.
   /// The UDP probes may take datagram_probe_time longer.
   deadline until{};

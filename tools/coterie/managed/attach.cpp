@@ -275,7 +275,7 @@ class attachment {
       return log("warn", fmt::format("the node in {} is not a managed node, so it keeps its own settings and is "
                                      "neither restarted nor stopped",
                                      data()));
-    if (!request_.settings.has_key())
+    if (!request_.settings.has_key() && request_.settings.insecure)
       log("warn",
           "the node has no cluster key, so anyone who can reach its port can join it and read its data, "
           "including other users of this machine: set key-file");

@@ -173,7 +173,7 @@ void node_request::use_directory(const std::filesystem::path& data) {
     given.bootstrap_single = true;
     given.given.insert(given.given.end(), {"data", "bind", "bootstrap"});
   }
-  // Without a key, any user of the machine could join through the loopback port.
+  // The key keeps this user's other nodes out, and needs no socket diagnostics from the kernel.
   if (is_development && !settings.has_key()) {
     stored_line(given.key_file = directory / "development.key", secure::new_key());
     given.given.emplace_back("key");

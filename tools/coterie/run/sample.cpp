@@ -12,8 +12,8 @@ namespace {
 
 constexpr std::string_view sample_head = R"(
 # This file configures the node that `coterie run --config FILE` starts. The systemd service reads
-# /etc/coterie/coterie.toml. Unchanged, it creates a single-node cluster that only this machine can
-# reach. To add nodes, see docs/how-to/add-and-replace-nodes.md.
+# /etc/coterie/coterie.toml. Unchanged, it creates a single-node cluster that only its own user on
+# this machine can join. To add nodes, see docs/how-to/add-and-replace-nodes.md.
 # Uncomment a setting to use it. Environment variables, such as COTERIE_NODE_SEEDS for `seeds`,
 # override the settings in this file, and command-line options override both.
 # SIGHUP (systemctl reload coterie) reloads `log` and the runners. Other changes need a restart.

@@ -8,6 +8,7 @@ import { Scope } from "../common/waiting.js";
 import { Endpoint } from "./endpoint.js";
 
 const PATIENCE_MS = 10_000;
+const PACKAGED = "/run/coterie";
 
 function orNone<T>(look: () => T): T | undefined {
   try {
@@ -32,23 +33,22 @@ export function controlDirectories(): string[] {
     `/run/user/${user}`,
     "/run",
     ...pathsIn("/run").filter((path) => !((orNone(() => statSync(path).mode) ?? 0o002) & 0o002)),
-    ...(user === 0 ? pathsIn("/run/user") : []),
   ];
   const all = [
     ...parents.map((parent) => join(parent, "coterie")),
     ...(basename(ofService) === "coterie" ? [ofService] : []),
     `/tmp/coterie-${user}`,
-    ...(user === 0 ? pathsIn("/tmp").filter((path) => /^coterie-\d+$/.test(basename(path))) : []),
   ];
   return [...new Set(all.filter((path) => isAbsolute(path)))];
 }
 
-/** It is this user's alone. Root also takes another's, where nobody else can write. */
+/** Returns whether only this user, or for root the packaged node, can have put a link there. */
 function isTrusted(directory: string): boolean {
   const found = orNone(() => lstatSync(directory));
   if (!found?.isDirectory()) return false;
   const user = process.geteuid?.();
-  return user === 0 ? !(found.mode & 0o022) : found.uid === user && !(found.mode & 0o077);
+  if (user === 0 && directory === PACKAGED) return !(found.mode & 0o022);
+  return found.uid === user && !(found.mode & 0o077);
 }
 
 async function statusAt(socket: string, signal: AbortSignal): Promise<Status | undefined> {

@@ -13,6 +13,7 @@ from urllib.parse import urlsplit
 from ...errors import BadArgument
 
 _PREFIX = re.compile(r"([A-Za-z0-9._~!$&'()*+,;=:@/-]|%[0-9A-Fa-f]{2})*")
+_PACKAGED = "/run/coterie"
 
 
 class Node(NamedTuple):
@@ -74,13 +75,10 @@ def own_directory() -> str:
 
 
 def other_directories() -> list[str]:
-    """Those of services and of other logins; for root those of all users."""
+    """Returns the control directories of services and of this user's other logins."""
     user = os.geteuid()
-    found = [f"/run/user/{user}/coterie", f"/tmp/coterie-{user}", "/run/coterie"]
+    found = [f"/run/user/{user}/coterie", f"/tmp/coterie-{user}", _PACKAGED]
     found += [d for d in glob.glob("/run/*/coterie") if not _anybody_writes(os.path.dirname(d))]
-    if user == 0:
-        found += glob.glob("/run/user/*/coterie")
-        found += [d for d in glob.glob("/tmp/coterie-*") if re.fullmatch(r"/tmp/coterie-\d+", d)]
     return sorted(set(found))
 
 
@@ -105,13 +103,13 @@ def _anybody_writes(path: str) -> bool:
 
 
 def _is_trusted(directory: str) -> bool:
-    """Nobody but its owner can have put a link there."""
+    """Returns whether only this user, or for root the packaged node, can have put a link there."""
     try:
         about = os.lstat(directory)
     except OSError:
         return False
     if not stat.S_ISDIR(about.st_mode):
         return False
-    if os.geteuid() == 0:
+    if os.geteuid() == 0 and directory == _PACKAGED:
         return about.st_mode & 0o022 == 0
     return about.st_uid == os.geteuid() and about.st_mode & 0o077 == 0

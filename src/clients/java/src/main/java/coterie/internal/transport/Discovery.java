@@ -24,12 +24,14 @@ public final class Discovery {
 
   private final Map<String, String> environment;
   private final Path root;
+  private final Path packaged;
   private final int user;
 
   /** The root is where run and tmp are. */
   public Discovery(Map<String, String> environment, Path root) throws Problem {
     this.environment = environment;
     this.root = root;
+    this.packaged = root.resolve("run/coterie");
     this.user = effectiveUser();
   }
 
@@ -78,19 +80,12 @@ public final class Discovery {
     }
     all.add(root.resolve("run/user/" + user + "/" + Product.NAME));
     all.add(root.resolve("tmp/coterie-" + user));
-    all.add(root.resolve("run/coterie"));
-    var others = new ArrayList<Path>();
+    all.add(packaged);
     for (var one : children(root.resolve("run"), ".*")) {
-      if ((attribute(one, "mode") & 02) == 0) {
-        others.add(one.resolve(Product.NAME));
+      if ((attribute(one, "mode") & 02) == 0 && Files.isDirectory(one.resolve(Product.NAME))) {
+        all.add(one.resolve(Product.NAME));
       }
     }
-    if (user == 0) {
-      children(root.resolve("run/user"), ".*")
-          .forEach(one -> others.add(one.resolve(Product.NAME)));
-      others.addAll(children(root.resolve("tmp"), Product.NAME + "-\\d+"));
-    }
-    others.stream().filter(Files::isDirectory).forEach(all::add);
     return all;
   }
 
@@ -111,12 +106,12 @@ public final class Discovery {
     return all;
   }
 
-  /** This user's alone, or for root one in which only its owner writes. */
+  /** Returns whether only this user, or for root the packaged node, can have put a link there. */
   private boolean isTrusted(Path directory) {
     int mode = attribute(directory, "mode", LinkOption.NOFOLLOW_LINKS);
     boolean isOurs = attribute(directory, "uid") == user && (mode & 077) == 0;
     return Files.isDirectory(directory, LinkOption.NOFOLLOW_LINKS)
-        && (isOurs || user == 0 && (mode & 022) == 0);
+        && (isOurs || user == 0 && directory.equals(packaged) && (mode & 022) == 0);
   }
 
   /** All bits are set when it can't be read. */
