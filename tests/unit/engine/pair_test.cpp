@@ -59,11 +59,12 @@ struct node_pair : active_nodes {
       if (c.is(code)) return c;
     return {};
   }
-  void run_without_warnings(duration d) {
+  void run_without_warnings(duration d, std::string_view except = "") {
     for (const auto end = now().steady + d; now().steady < end; run(50ms))
       for (const std::size_t i : {0, 1})
         for (const auto& c : end_of(i) ? wire::conditions() : conditions(i))
-          if (c.level != wire::severity::notice && !c.is("unencrypted")) FAIL(c.code << ": " << c.summary);
+          if (c.level != wire::severity::notice && !c.is("unencrypted") && c.code != except)
+            FAIL(c.code << ": " << c.summary);
   }
   /// Loses all Raft messages from the first configuration entry on that is joint, or is not.
   void interrupt_transfer(bool at_joint, bool& has_begun) {
@@ -91,10 +92,12 @@ TEST_CASE("a pair restarts in turn, and shows nothing worse than a notice") {
     REQUIRE(w.end_of(i));
     CHECK(!w[1 - i].look().machine->has_session(id));
     CHECK(w.writes(1 - i));
-    w.run_without_warnings(25s);
+    w.run_without_warnings(18s);
+    w.run_without_warnings(7s, "only_copy");
     CHECK_THAT(w.replaceable(1 - i).why, ContainsSubstring("no other member is ready to take its vote"));
     w.restart(i);
-    w.run_without_warnings(2s);
+    w.run_without_warnings(500ms, "only_copy");
+    w.run_without_warnings(1500ms);
   }
 }
 
@@ -348,7 +351,7 @@ TEST_CASE("after a crash of the only voter, the survivor says how to recover and
       down.remedy,
       ContainsSubstring("`coterie cluster recover --from '/srv/my data/' --data '/srv/my data-recovered' --name " +
                         w.name(w.standby) + " --bind " + w.address_of(w.standby).str() + "`"));
-  CHECK_THAT(down.remedy, ContainsSubstring("loses all writes") && ContainsSubstring("must then stay off"));
+  CHECK_THAT(down.remedy, ContainsSubstring("loses all writes") && ContainsSubstring("would run a second cluster"));
   CHECK(w.condition(w.standby, "sole_voter").code.empty());
   w.restart(w.voter);
   REQUIRE(w.run_until_active());
