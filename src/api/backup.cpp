@@ -14,6 +14,7 @@
 #include "machine/check.hpp"
 #include "node/new_cluster.hpp"
 #include "runtime/clocks.hpp"
+#include "runtime/rejoining.hpp"
 #include "runtime/start.hpp"
 #include "services/snapshots/protocol.hpp"
 #include "services/tokens/tokens.hpp"
@@ -257,6 +258,10 @@ result<std::vector<std::string>> replay(const engine::recovered_state& r, const 
 }
 
 result<restored> from_home_once(const std::filesystem::path& old, const new_home& o, const recovery_options& how) {
+  if (const auto previous = runtime::pending_rejoin(old))
+    return fail(errc::bad_argument, fmt::format("the node in {} was rejoining, and had not caught up: recover from its "
+                                                "previous data in {}, or from another node",
+                                                old.string(), previous->string()));
   if (!std::filesystem::is_directory(old / "db"))
     return fail(errc::bad_argument, fmt::format("{} is not a node's data directory", old.string()));
   auto loaded = runtime::load_store(old);
@@ -269,10 +274,10 @@ result<restored> from_home_once(const std::filesystem::path& old, const new_home
     return fail(errc::unavailable, fmt::format("the data in {} is damaged ({}): use another node's data directory, or "
                                                "start the damaged node so that its peers can repair it",
                                                old.string(), r.damaged->what));
-  if (!r.acceptor.committed)
-    return fail(errc::bad_argument,
-                fmt::format("the node that used {} was never in a cluster: use the data directory of a former member",
-                            old.string()));
+  if (!r.acceptor.committed || !r.log.last())
+    return fail(errc::bad_argument, fmt::format("the node that used {} was never in a cluster, or never received its "
+                                                "state: use the data directory of a former member",
+                                                old.string()));
   if (how.before)
     if (auto ok = check_cut(r, log_index(*how.before)); !ok) return tl::unexpected(ok.error());
 

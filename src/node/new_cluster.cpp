@@ -83,7 +83,7 @@ disk::batch first_node(const new_cluster& c, const machine::machine& state) {
   const auto keep = [&](const machine::record& r) {
     b.push_back(put(space::state, machine::key_of(r), wire::encode(r)));
   };
-  if (const auto voters = voters_to_check(c, state); !voters.empty()) b.push_back(keep_old_voters(voters));
+  b.push_back(keep_old_voters(voters_to_check(c, state)));
   ++globals.view;
   globals.level = newest_level;
   globals.keys_tracked_since = base.index;

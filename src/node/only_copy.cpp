@@ -19,13 +19,16 @@ bool only_copy::is_possible() const {
   return conf.voters.size() == 1 && !conf.joint() && k_.replica->machine().who().member_count() > 1;
 }
 
+// A member that is cut off from the log does not know that it lags, but it loses its session.
 bool only_copy::stores_log(node_id id, const std::map<node_id, observation>& laggards) const {
-  const auto is_storage_fault = [](const wire::condition& c) {
-    return c.is("data_deleted") || c.is("data_damaged") || c.is("disk_failing");
+  const auto impairs = [](const wire::condition& c) {
+    const auto rank = wire::rank_of_condition(c.code);
+    return rank < wire::condition_kinds.size() && wire::condition_kinds[rank].impairs_voter;
   };
   const auto seen = laggards.find(id);
-  return k_.members.lives(id) && (seen == laggards.end() || !seen->second.has(symptom::lags_for_long)) &&
-         std::ranges::none_of(conditions_reported_by(*k_.members.find(id), k_.members), is_storage_fault);
+  return k_.members.lives(id) && k_.replica->machine().has_session(id) &&
+         (seen == laggards.end() || !seen->second.has(symptom::lags_for_long)) &&
+         std::ranges::none_of(conditions_reported_by(*k_.members.find(id), k_.members), impairs);
 }
 
 void only_copy::watch(const std::map<node_id, observation>& laggards) {
@@ -46,8 +49,8 @@ void only_copy::watch(const std::map<node_id, observation>& laggards) {
 }
 
 std::optional<wall_time> only_copy::since() const {
-  if (noticed_ == never || k_.ctx.now.steady - noticed_ < tolerated_absence || !is_possible()) return std::nullopt;
-  return since_;
+  if (noticed_ == never || !is_possible()) return std::nullopt;
+  return is_stored_ || k_.ctx.now.steady - noticed_ >= tolerated_absence ? std::optional(since_) : std::nullopt;
 }
 
 void only_copy::add_condition(wire::conditions& all) const {

@@ -39,6 +39,7 @@
 #include "runtime/run_marker.hpp"
 #include "runtime/start.hpp"
 #include "runtime/store_thread.hpp"
+#include "runtime/survey.hpp"
 #include "runtime/turn_meter.hpp"
 #include "runtime/warning_list.hpp"
 #include "runtime/zone_thread.hpp"
@@ -240,14 +241,15 @@ result<void> driver::impl::start() {
         "copied while it ran");
   if (const auto previous = home->disk ? pending_rejoin(opt.home) : std::nullopt) {
     opt.engine.genesis.only_joins = true;
-    log(log_level::warn, fmt::format("this node is rejoining, and keeps its previous data until it has caught up. {}",
-                                     advice_for_full_disk(*previous)));
+    const auto condition = rejoin_condition(*previous);
+    log(log_level::warn,
+        "rejoining: " + message_of(condition));  // A full disk may stop the node before it logs conditions.
+    warnings.set(warning_list::source::rejoin, {condition});
   }
   if (!opened) return tl::unexpected(opened.error());
   network = std::move(*opened);
   if (proof.keys) log(log_level::info, in_words(proof));
-  // Nobody else knows a port that was free just now. On loopback answers come at once.
-  if (opt.engine.advertise.is_loopback()) opt.engine.genesis.listen = opt.bind.port == 0 ? 0ms : 1'500ms;
+  opt.engine.genesis.listen = time_to_be_dialled(opt.bind, opt.engine.advertise);
   asks = opt.engine.rejoin && home->has_cluster;
   has_settled = !asks;
   // With any other advertised address, the condition `unencrypted` says this.
@@ -313,13 +315,14 @@ result<void> driver::impl::replay_log() try {
 failure driver::impl::with_advice(failure why) const {
   std::error_code ec;
   if (const auto previous = pending_rejoin(opt.home); previous && exists(*previous / "db", ec))
-    why.message += ". " + advice_for_full_disk(*previous);
+    why.message += "; " + advice_for_full_disk(*previous);
   return why;
 }
 
 /// A quorum has admitted the node, and the node has applied the log up to there.
 void driver::impl::on_caught_up() {
   if (!opt.engine.genesis.only_joins || rejoin_cleanup.joinable()) return;
+  warnings.set(warning_list::source::rejoin, {});
   const auto* genesis = node->look().genesis;
   rejoin_cleanup = start_thread("coterie-rejoin", [this, joined = genesis ? genesis->state().id : cluster_id()] {
     guarded("a rejoin", [&] { log(log_level::info, complete_rejoin(opt.home, joined)); });

@@ -27,7 +27,7 @@ struct driver_options {
   address bind;                            ///< port 0 = any free one
   std::filesystem::path home;              ///< empty only with engine.gossip_only
   std::filesystem::path home_alias;        ///< The path of `home` as it was given, with its symbolic links.
-  bool insecure = false;                   ///< allows a bind address that is not loopback, without keys
+  bool insecure = false;                   ///< It admits other users and machines without keys.
   bool no_busy_wait = false;               ///< the loop sleeps whenever it has nothing to do
   std::filesystem::path key_file;          ///< without this and key_data, nothing is encrypted
   std::optional<secret_text> key_data;     ///< the contents of a key file, given instead of key_file

@@ -34,7 +34,7 @@ result<void> begin_rejoin(const std::filesystem::path& home, cluster_id former) 
   if (!ec && !sync()) ec = make_error_code(std::errc::io_error);
   if (!ec) return {};
   return fail(errc::unavailable, fmt::format("the node's previous data cannot be moved to {} ({}): check that "
-                                             "directory, and start the node again. {}",
+                                             "directory, and start the node again; {}",
                                              to.string(), ec.message(), advice_for_full_disk(home / "db")));
 }
 
@@ -45,9 +45,17 @@ std::optional<std::filesystem::path> pending_rejoin(const std::filesystem::path&
   return ec ? std::nullopt : std::optional(home / "given-up" / target.filename());
 }
 
+// The path comes last, so that it can be copied.
 std::string advice_for_full_disk(const std::filesystem::path& previous) {
-  return fmt::format("If the disk is full, check that the other nodes have a quorum, and then delete {}",
+  return fmt::format("if the disk is full, check that the other nodes have a quorum, and then move away or delete {}",
                      previous.string());
+}
+
+wire::condition rejoin_condition(const std::filesystem::path& previous) {
+  return wire::make_condition(
+      "rejoining", "the node has not caught up yet, and keeps its previous data until then",
+      "if the cluster has lost its quorum for good, coterie cluster recover can read that data; " +
+          advice_for_full_disk(previous));
 }
 
 std::string complete_rejoin(const std::filesystem::path& home, cluster_id joined) {

@@ -8,6 +8,7 @@
 
 #include "base/ids.hpp"
 #include "base/result.hpp"
+#include "wire/conditions.hpp"
 
 namespace coterie::runtime {
 
@@ -19,6 +20,8 @@ std::optional<std::filesystem::path> pending_rejoin(const std::filesystem::path&
 
 /// Tells an operator how to make room on a disk that is too small for the previous data and its replacement.
 std::string advice_for_full_disk(const std::filesystem::path& previous);
+
+wire::condition rejoin_condition(const std::filesystem::path& previous);
 
 /// Deletes the previous data if it belongs to the cluster that the node has caught up with, and then the link. Returns
 /// a line for the log. This can take seconds.

@@ -123,13 +123,11 @@ std::string recovery_advice(const driver_options& o) {
 
 failure lost_writes(const driver_options& o, const disk::image& image, const std::string& what) {
   const bool has_peers = o.engine.gossip_only || seeds_name_others(o) || engine::names_other_member(image);
-  return {
-      errc::unavailable,
-      fmt::format("the data in {} has lost writes ({}): {}{}", o.home.string(), what,
-                  has_peers ? "start the node with --rejoin to join as a new node and copy the state from the other "
-                              "nodes; if no other node is left, "
-                            : "no other node has a copy, so restore a snapshot; without one, ",
-                  recovery_advice(o))};
+  const auto* first_choice = has_peers ? "if the other nodes have a quorum, start the node with --rejoin to join as a "
+                                         "new node and copy their state; otherwise"
+                                       : "no other node has a copy, so restore a snapshot; without one";
+  return {errc::unavailable, fmt::format("the data in {} has lost writes ({}): {}, {}", o.home.string(), what,
+                                         first_choice, recovery_advice(o))};
 }
 
 result<void> ask_peers(const driver_options& o, const net::transport_options& network, const engine::prepared& p) {
@@ -143,22 +141,21 @@ result<void> ask_peers(const driver_options& o, const net::transport_options& ne
                             "left, {}",
                             o.engine.cluster, recovery_advice(o)));
   }
-  if (p.state.old_voters.empty()) return {};
-  const auto& copy = *p.state.acceptor.committed;
-  auto others = p.state.old_voters;
-  std::erase(others, copy.seeds.front().at);
-  const auto running = find_origin(network, o.engine, copy, others);
+  if (!p.state.old_voters) return {};
+  const auto running = find_origin(network, o.engine, *p.state.acceptor.committed, *p.state.old_voters);
   if (!running) return tl::unexpected(running.error());
-  if (2 * running->size() <= p.state.old_voters.size()) return {};
+  if (running->empty()) return {};
   std::vector<std::string> addresses;
   for (const auto& at : *running) addresses.push_back(at.str());
   std::ranges::sort(addresses);
-  return fail(errc::unavailable,
-              fmt::format("this node has a copy of a cluster whose voters are still running at {}, and would stop that "
-                          "cluster, because it has the name and address of a member: to replace that cluster, stop its "
-                          "nodes first; to join it, start with an empty data directory; for a drill, make the copy "
-                          "with another name and address",
-                          fmt::join(addresses, ", ")));
+  // This code keeps the systemd unit from trying again until the voters happen to be down.
+  return fail(
+      errc::held,
+      fmt::format(
+          "this node has a copy of a cluster that is still running at {}, and would stop that cluster, because it has "
+          "the name and address of a member: to replace that cluster, stop its nodes first. Otherwise, remove this "
+          "data directory before anything starts the node again; a drill needs a copy with another name or address",
+          fmt::join(addresses, ", ")));
 }
 
 /// Closes the store, moves it away, and opens an empty one.
@@ -328,7 +325,7 @@ result<opened_home> open_home(const driver_options& o, const net::transport_opti
   }
   if (network != nullptr && !o.engine.gossip_only)
     if (auto ok = ask_peers(o, *network, *p); !ok) return tl::unexpected(ok.error());
-  if (!p->state.old_voters.empty() && !o.engine.gossip_only) p->first_write.push_back(engine::keep_old_voters({}));
+  if (p->state.old_voters && !o.engine.gossip_only) p->first_write.push_back(engine::forget_old_voters());
   if (p->leaves)
     if (auto done = set_store_aside(o, *p->leaves, home.disk); !done) return tl::unexpected(done.error());
   home.has_cluster = p->state.acceptor.committed.has_value();

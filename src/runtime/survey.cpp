@@ -57,7 +57,7 @@ class hello_listener {
   }
 
   /// Returns when the condition holds or the time is over.
-  void run(std::chrono::seconds limit, const std::function<bool()>& is_done) {
+  void run(duration limit, const std::function<bool()>& is_done) {
     const auto until = std::chrono::steady_clock::now() + limit;
     while (!is_done() && io_.run_one_until(until) > 0) network_->flush();
   }
@@ -99,15 +99,28 @@ result<bool> await_member(const net::transport_options& network, const engine::o
 }
 
 result<std::vector<address>> find_origin(const net::transport_options& network, const engine::options& o,
-                                         const swim::genesis_record& copy, const std::vector<address>& addresses) {
-  std::vector<address> found;
+                                         const swim::genesis_record& copy, std::vector<address> old_voters) {
+  const auto& founder = copy.seeds.front();
+  const auto majority = old_voters.size() / 2 + 1;
+  std::vector<address> voters, callers;
   hello_listener listener(o, [&](const swim::hello& h, const std::optional<address>& dialled) {
-    if (dialled && copy.is_copy_of(h.cluster_known)) found.push_back(*dialled);
+    if (!copy.is_copy_of(h.cluster_known)) return;
+    if (dialled) voters.push_back(*dialled);
+    if (h.has_quorum && h.callee && h.callee->is(founder.name, founder.at)) callers.push_back(h.advertise);
   });
   if (auto ok = listener.open(network); !ok) return tl::unexpected(ok.error());
-  listener.dial(addresses);
-  listener.run(3s, [&] { return !listener.is_dialling(); });
-  return found;
+  std::erase(old_voters, founder.at);
+  listener.dial(old_voters);
+  listener.run(time_to_be_dialled(network.bind, founder.at),
+               [&] { return voters.size() >= majority || !callers.empty(); });
+  listener.run(1'500ms, [&] { return !listener.is_dialling(); });
+  return voters.size() >= majority ? voters : callers;
+}
+
+duration time_to_be_dialled(const address& bind, const address& advertise) {
+  // Nobody else knows a port that was free just now. On loopback, connections open at once.
+  if (!advertise.is_loopback()) return swim::genesis_options().listen;
+  return bind.port == 0 ? 0ms : 1'500ms;
 }
 
 }  // namespace coterie::runtime

@@ -20,6 +20,7 @@ class warning_list {
     api_certificate,
     cpu,
     memory,
+    rejoin,
     application
   };
 

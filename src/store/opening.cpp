@@ -40,6 +40,9 @@ bool write_note(const std::filesystem::path& file, const std::string& text) {
 }  // namespace
 
 result<void> store::impl::open_all() {
+  // Opening writes a little, and a full disk must not keep a node from starting or its data from being recovered.
+  const bool is_full = directory.capacity() != 0 && directory.free_bytes() < o.reserve;
+  if (is_full) directory.release_reserve();
   damage = read_note(damage_file());
   const auto path = directory.path() / "db";
   if ((::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) || !sync_directory(directory.path())) {
@@ -52,7 +55,7 @@ result<void> store::impl::open_all() {
   if (auto r = open_mark(rocks::exists(path.string())); !r) return r;
   if (auto r = open_database(path.string()); !r) return r;
   if (auto r = open_contents(); !r) return r;
-  directory.hold_reserve(o.reserve);
+  if (!is_full) directory.hold_reserve(o.reserve);
   return {};
 }
 

@@ -44,6 +44,8 @@ struct seed_slot {
   address at;
   bytes public_key;  ///< empty until keys exist
   friend bool operator==(const seed_slot&, const seed_slot&) = default;
+
+  bool is(std::string_view other_name, const address& other_at) const { return name == other_name && at == other_at; }
 };
 
 /// A cluster that is made from another one's state names its origin in the nonce, which every version stores and sends
@@ -107,6 +109,7 @@ struct hello {
   std::uint32_t expect = 0;  ///< The sender's genesis_options::expect.
   /// The member that the sender's cluster has at the address that it dialled. Version 1.3.0 names none.
   std::optional<seed_slot> callee{};
+  bool has_quorum = false;  ///< The sender is in contact with a quorum. Version 1.3.0 never says so.
 };
 struct genesis_prepare {
   ballot b;

@@ -138,6 +138,7 @@ void put(Hello::Builder b, const swim::hello& v) {
   b.setPlaceless(v.placeless);
   b.setAsks(v.asks);
   b.setExpect(v.expect);
+  b.setHasQuorum(v.has_quorum);
   if (v.callee) put(b.initCallee(), *v.callee);
 }
 
@@ -163,6 +164,7 @@ swim::hello get(Hello::Reader r) {
   v.placeless = r.getPlaceless();
   v.asks = r.getAsks();
   v.expect = r.getExpect();
+  v.has_quorum = r.getHasQuorum();
   if (r.hasCallee()) v.callee = get(r.getCallee());
   return v;
 }

@@ -38,6 +38,7 @@ inline constexpr auto condition_kinds = std::to_array<condition_kind>({
     {"replicas_differ", severity::critical, "node"},
 
     {"forming", severity::warning, "node"},
+    {"rejoining", severity::warning, "node"},
     {"cloned_node", severity::warning, "cluster"},
     {"member_unreachable", severity::warning, "node"},
     {"voter_stopped", severity::warning, "node"},

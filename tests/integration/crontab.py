@@ -38,10 +38,11 @@ def without_a_node(folder):
           and "line 3: schedules below CRON_TZ" in errors and "0 30 2 ? * SUN Asia/Tokyo" in out
           and "0 0 * * * ?  " in out and "2 jobs: none added; times are those of Asia/Tokyo (TZ)" in out, (out, errors))
     runner = tomllib.loads(out[out.index("[runner"):])
+    shell = {"command": ["/bin/sh", "-c", 'eval "$COTERIE_COMMAND"'], "directory": "~"}
     # Configuration files have these names, so a change here makes every import ask for new runners.
     same("each line has its runner", runner["runner"], {
-        "cron-backup-f3e91709f06f5ed5": {"command": ["/bin/sh", "-c", "/usr/local/bin/backup --full"], "directory": "~"},
-        "cron-x-0561374e75d21135": {"command": ["/bin/sh", "-c", "x"], "directory": "~"}})
+        "cron-backup-f3e91709f06f5ed5": {**shell, "env": {"COTERIE_COMMAND": "/usr/local/bin/backup --full"}},
+        "cron-x-0561374e75d21135": {**shell, "env": {"COTERIE_COMMAND": "x"}}})
     seen = json.loads(imported(file, "--dry-run", "--json", "--zone", "europe/berlin", "--runner", "old.tab")[1])
     check("--zone wins", [j["zone"] for j in seen["jobs"]] == ["Europe/Berlin", "UTC"] and seen["zone"] == "Europe/Berlin", seen)
     check("JSON has it all", [j["line"] for j in seen["jobs"]] == [2, 4] and seen["jobs"][0]["command"] == "/usr/local/bin/backup --full"
@@ -77,8 +78,8 @@ def printed_runners() -> None:
     names, runners = runners_of("@daily a x\n@daily b x\n@daily a x y\n@daily a x%y\nA=1\n@daily a x\nA=2\n@daily a x\n"
                                 "SHELL=/bin/bash\n@daily a x\n@hourly a x\n", "--system")
     check("lines share a runner only if they execute the same", len(set(names)) == len(runners) == 7 and names[6] == names[7], names)
-    runner, = runners_of("PASSWORD=secret\n@daily login%secret\n")[1].values()
-    check("variables and input stay out of the process list", "secret" not in str(runner["command"]), runner)
+    runner, = runners_of("PASSWORD=secret\n@daily login secret%secret\n")[1].values()
+    check("the command, its variables and its input stay out of the process list", "secret" not in str(runner["command"]), runner)
     out = imported("-", "--dry-run", text=f"A={ODD}\n@daily : {ODD}\n")[1]
     check("the runners have no control characters", out.replace("\n", "").isprintable(), out)
     status, out, errors = imported("-", "--dry-run", "--runner", "r" * 250, text="@daily x\n")

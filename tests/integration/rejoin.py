@@ -65,8 +65,10 @@ def interrupted(folder: pathlib.Path) -> None:
         check("a node with peers is told to rejoin", "--rejoin" in refusal(c, "c"))
         c.start("c", "--rejoin")
         eventually(lambda: (c.json("c", "status") or {}).get("cluster_id") == kept)
+        check("status names the previous data", f"given-up/{kept}" in str(c.json("c", "status")["warnings"]))
         c.stop("c")
         c.stop("a")
+        check("the incomplete store is not recovered", not recovers(folder / "c", folder / "empty"))
         check("the previous data can be recovered", recovers(folder / "c" / "given-up" / kept, folder / "copy"))
 
         shutil.rmtree(folder / "c" / "db")  # This is the state after a crash right behind the move.

@@ -34,12 +34,13 @@ def drill(folder: pathlib.Path) -> None:
         copy_onto(c, "c", "restore", folder / "backup")
         for attempt in ("first", "second"):
             c.start("c")
-            same(f"the copy refuses its {attempt} start beside the old voters", c.nodes["c"].wait(TIMEOUT), 1)
+            same(f"the copy refuses its {attempt} start beside the old voters", c.nodes["c"].wait(TIMEOUT), 6)
         check("and names them", all(f"127.0.0.1:{c.ports[name]}" in (folder / "c.log").read_text() for name in "ab"))
         c.must("a", "kv", "put", "order", "17")
         same("production has not noticed it", c.json("a", "status")["other_clusters"], [])
 
         c.stop("b")
+        eventually(lambda: not c.json("a", "status")["quorum"])
         c.start("c")
         check("the copy starts while only one old voter answers", c.all_ready("c"))
         c.start("b")
@@ -66,7 +67,7 @@ def failover(folder: pathlib.Path) -> None:
         c.stop(survivor)
         copy_onto(c, survivor, "recover", "--from", folder / "old", host="127.1")
         c.start(survivor)
-        same("the copy does not start beside the only voter", c.nodes[survivor].wait(TIMEOUT), 1)
+        same("the copy does not start beside the only voter", c.nodes[survivor].wait(TIMEOUT), 6)
         c.kill(voter)
         c.start(survivor)
         c.all_ready(survivor)
@@ -83,4 +84,23 @@ def failover(folder: pathlib.Path) -> None:
         c.end()
 
 
-run_parts(drill, failover)
+def outdated_snapshot(folder: pathlib.Path) -> None:
+    """The snapshot knows neither the member nor the address."""
+    folder.mkdir()
+    c = cluster(folder, "a")
+    try:
+        c.start("a", "--bootstrap", "single")
+        c.all_ready("a")
+        c.must("a", "cluster", "snapshot", folder / "backup")
+        c.start("late")
+        c.all_ready(["late"])
+        c.stop("late")
+        copy_onto(c, "late", "restore", folder / "backup")
+        c.start("late")
+        same("a copy in the place of a later member refuses to start", c.nodes["late"].wait(TIMEOUT), 6)
+        c.must("a", "kv", "put", "order", "17")
+    finally:
+        c.end()
+
+
+run_parts(drill, failover, outdated_snapshot)

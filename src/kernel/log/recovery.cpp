@@ -279,8 +279,9 @@ disk::op keep_only_copy_since(wall_time t) {
                    big_endian(static_cast<std::uint64_t>(t.time_since_epoch().count())));
 }
 
+disk::op forget_old_voters() { return disk::erase(disk::space::meta, to_bytes(old_voters_key)); }
+
 disk::op keep_old_voters(const std::vector<address>& all) {
-  if (all.empty()) return disk::erase(disk::space::meta, to_bytes(old_voters_key));
   std::string lines;
   for (const auto& at : all) lines += at.str() + '\n';
   return disk::put(disk::space::meta, to_bytes(old_voters_key), to_bytes(lines));

@@ -110,8 +110,8 @@ struct recovered_state {
   std::optional<former_cluster> former;
   bytes other_clusters;  ///< as other_clusters.hpp keeps them
   bytes replacement;     ///< as replacement.hpp keeps it
-  /// The addresses of the origin's voters, in a copy that takes the place of a member and has never run.
-  std::vector<address> old_voters;
+  /// It is set in a copy that has never run, and has the addresses of the origin's voters if it takes a member's place.
+  std::optional<std::vector<address>> old_voters;
   wall_time only_copy_since;  ///< as node/only_copy.hpp keeps it
   comparison_history comparisons;
 };
@@ -125,8 +125,8 @@ former_cluster former_of(const recovered_state&);
 disk::op keep_other_clusters(bytes);
 disk::op keep_replacement(bytes);
 disk::op keep_only_copy_since(wall_time);
-/// Erases the list if it is empty.
 disk::op keep_old_voters(const std::vector<address>&);
+disk::op forget_old_voters();
 
 /// The machine as of log.applied: from its records, or, of a founder that has applied nothing yet, from
 /// the genesis record.

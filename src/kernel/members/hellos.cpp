@@ -85,6 +85,7 @@ swim::hello hellos::own() const {
   h.unused = replica_ && replica_->unused();
   h.placeless = !has_place() || ctx_.is_replaced;
   h.asks = crossing_.asks();
+  h.has_quorum = replica_ && replica_->core().has_quorum_contact(ctx_.now.steady);
   return h;
 }
 

@@ -38,7 +38,7 @@ feature_level levels::offered() const {
 }
 
 void levels::add_condition(wire::conditions& all) const {
-  if (!replica_ || (!held_ && !is_held_by_setting_)) return;
+  if (!replica_ || (!held_ && (!is_held_by_setting_ || is_founding_))) return;
   all.push_back(wire::make_condition(
       "level_held", "the feature level is held, so an upgrade enables no new features and can be rolled back",
       is_held_by_setting_ ? "when you no longer need a rollback, remove the setting hold-level, and run coterie "

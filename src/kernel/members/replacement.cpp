@@ -44,16 +44,14 @@ std::optional<replacement::verdict> replacement::decoded(byte_view b) const {
 const machine::member_record* replacement::replaced_member(const swim::hello& h,
                                                            const std::optional<address>& dialled) const {
   const auto& registry = replica_->machine().members();
-  const auto is_listed_as = [](const machine::member_record& m, const swim::seed_slot& s) {
-    return !m.removed && m.name == s.name && m.at == s.at;
-  };
   // The registry keeps removed members, including those of a copy's origin. So this founder was always alone.
   if (const auto* self = replica_->machine().member(ctx_.self); self != nullptr && registry.size() == 1)
-    return h.callee && h.callee->name == ctx_.opt->name && h.callee->at == ctx_.opt->advertise ? self : nullptr;
+    return h.callee && h.callee->is(ctx_.opt->name, ctx_.opt->advertise) ? self : nullptr;
   if (!h.record || !h.record->is_copy_of(ctx_.cluster) || h.record->seeds.size() != 1) return nullptr;
   const auto& founder = h.record->seeds.front();
   if (dialled != founder.at) return nullptr;
-  const auto found = std::ranges::find_if(registry, [&](const auto& m) { return is_listed_as(m.second, founder); });
+  const auto found = std::ranges::find_if(
+      registry, [&](const auto& m) { return !m.second.removed && founder.is(m.second.name, m.second.at); });
   return found != registry.end() && found->first != ctx_.self ? &found->second : nullptr;
 }
 

@@ -69,6 +69,7 @@ struct Hello {
   asks @22 :Bool;
   expect @23 :UInt32;  # the expected number of founders; zero = each seed is one founder
   callee @24 :Seed;    # the sender's member at the address that it dialled; null = none
+  hasQuorum @25 :Bool;
 }
 
 struct Genesis {

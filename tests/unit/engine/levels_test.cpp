@@ -189,6 +189,8 @@ TEST_CASE("levels: a new cluster ignores the setting, and admits a node that has
   o.hold_level = true;
   active_nodes w(GENERATE(1U, 3U), o);
   CHECK(w.run_until([&] { return all_have(w, newest_level); }, 3s));
+  const auto conditions = expect<wire::status_info>(w.ask(0, wire::get_status{})).conditions;
+  CHECK(std::ranges::none_of(conditions, [](const auto& c) { return c.is("level_held"); }));
   w.add("late");
   CHECK(w.run_until_active());
   w.restart(0);

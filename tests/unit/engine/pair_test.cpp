@@ -368,7 +368,7 @@ TEST_CASE("a sole voter reports since when it has had the only copy") {
     CHECK(since() == wall_time());
     w.run(10min);
     w.restart(w.voter);
-    w.run(25s);
+    w.run(3s);
     CHECK(std::chrono::abs(since() - began) < 10s);
     w.restart(w.standby);
   }
@@ -378,6 +378,15 @@ TEST_CASE("a sole voter reports since when it has had the only copy") {
     w.run(35s);
     CHECK(std::chrono::abs(since() - began) < 15s);
     CHECK_THAT(w.condition(w.voter, "only_copy").summary, ContainsSubstring("the disk of " + w.name(w.voter)));
+    w.lose = nullptr;
+  }
+  SECTION("while its partner is an observer that hears only gossip") {
+    w.kill(w.standby);
+    w.run(1min);
+    w.lose = [](std::size_t, std::size_t, const wire::peer_message& m) { return !holds_alternative<swim::hello>(m); };
+    w.restart(w.standby);
+    w.run(30s);
+    CHECK(std::chrono::abs(since() - began) < 10s);
     w.lose = nullptr;
   }
   SECTION("but not once its partner was removed") {

@@ -31,7 +31,7 @@ struct production : active_nodes {
     restart(i);
   }
   std::vector<address> old_voters(std::size_t i) const {
-    return engine::recover(image(i), 1, 1, false)->state.old_voters;
+    return engine::recover(image(i), 1, 1, false)->state.old_voters.value();
   }
   wire::status_info status(std::size_t i) { return expect<wire::status_info>(ask(i, wire::get_status{})); }
   bool reports(std::size_t i, wire::condition_code code) {

@@ -53,14 +53,16 @@ bool is_same_command(std::string_view runner, std::string_view other) {
   return runner.substr(runner.rfind('-') + 1) == other.substr(other.rfind('-') + 1);
 }
 
-// Variables and input may be secret, so they stay out of the arguments, which every user of the machine can see.
+// A line may contain secrets, so it stays out of the arguments, which every user of the machine can see.
 std::string runner_toml(std::string_view name, const crontab_job& job) {
   auto variables = job.variables;
   const auto shell = variables.contains("SHELL") ? variables.at("SHELL") : "/bin/sh";
-  std::vector<std::string> command{shell, "-c", job.script};
+  variables["COTERIE_COMMAND"] = job.script;
+  const std::string script = R"(eval "$COTERIE_COMMAND")";
+  std::vector<std::string> command{shell, "-c", script};
   if (!job.input.empty()) {
     variables["COTERIE_STDIN"] = job.input;
-    command = {"/bin/sh", "-c", R"(printf %s "$COTERIE_STDIN" | "$0" -c "$1")", shell, job.script};
+    command = {"/bin/sh", "-c", R"(printf %s "$COTERIE_STDIN" | "$0" -c "$1")", shell, script};
   }
   for (auto& word : command) word = toml_string(word);
   auto text = fmt::format("[runner.{}]\ncommand = [{}]\n", toml_key(name), fmt::join(command, ", "));

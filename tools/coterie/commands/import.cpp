@@ -129,9 +129,11 @@ std::vector<imported_job> jobs_of(crontab& tab, const job_import_options& o, con
 }
 
 std::string difference_of(const machine::job_config& existing, const machine::job_config& wanted) {
-  if (existing.params.contains("command")) return "has its command in a parameter instead of in its runner";
-  if (!is_same_command(existing.runner, wanted.runner)) return "has another command or other variables";
-  return fmt::format("differs in {}", fmt::join(differing_options(existing, wanted), ", "));
+  auto options = fmt::format("differs in {}", fmt::join(differing_options(existing, wanted), ", "));
+  if (existing.params.contains("command"))
+    return "has its command in a parameter instead of in its runner; it " + options;
+  if (!is_same_command(existing.runner, wanted.runner)) return "has another command or other variables; it " + options;
+  return options;
 }
 
 /// Sends the jobs to a node, and sets their results.
@@ -287,7 +289,8 @@ void say(const std::string& file, const std::vector<crontab_remark>& remarks) {
 std::string settings_for(const std::vector<imported_job>& jobs) {
   std::string text =
       "# Add these runners to the TOML file of each node that should run the jobs, unless it has them, and reload\n"
-      "# the node with SIGHUP. If `env` has secrets, let only the node's user read that file.\n";
+      "# the node with SIGHUP. A runner without `user` runs as the node's user. If it replaces another runner, copy\n"
+      "# your changes from that one. If `env` has secrets, let only the node's user read the file.\n";
   std::set<std::string_view> printed;
   for (const auto& job : jobs)
     if (printed.insert(job.config.runner).second) text += "\n" + runner_toml(job.config.runner, *job.source);

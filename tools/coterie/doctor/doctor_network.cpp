@@ -180,6 +180,10 @@ finding seed(const neighbourhood& n, const seed_answer& a) {
   if (!a.connected)
     return says(verdict::warning, fmt::format("does not answer ({})", a.why),
                 fmt::format("start it, or open port {} for TCP and UDP", a.at.port));
+  // Without a data directory, root cannot know the node's user.
+  if (a.owner.is_refused() && ::geteuid() == 0)
+    return says(verdict::warning, "would be refused by a node of root: " + a.owner.reason,
+                "run this command as the node's user; " + a.owner.remedy);
   if (a.owner.is_refused()) return says(verdict::wrong, "is refused: " + a.owner.reason, a.owner.remedy);
   if (!a.hello)
     return says(verdict::wrong, "is reachable, but " + a.why,

@@ -73,7 +73,7 @@ node start_node(const run_options& o, node_log& log) {
   try {
     return node::start(settings::to_public(std::move(n)));
   } catch (const error& e) {
-    throw error_of(e);
+    throw command_error(status_of(code_of(e)), e.what(), code_of(e));
   }
 }
 

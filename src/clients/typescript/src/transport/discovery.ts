@@ -75,7 +75,7 @@ export async function discover(directories: string[], signal?: AbortSignal): Pro
 
   const live = sockets.flatMap((socket, i) => (answers[i] ? { ...answers[i], socket } : []));
   if (live.length === 0) {
-    const message = "no node responds on this machine: start one with `coterie dev`, or set " +
+    const message = "no node of this user responds: start one with `coterie dev`, or set " +
       "COTERIE_API to the addresses of your nodes";
     throw unavailable(message);
   }

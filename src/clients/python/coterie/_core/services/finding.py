@@ -74,7 +74,7 @@ async def _of_this_machine(timeout: float) -> list[Node]:
     live = (await _answering(nodes.nodes_in([own]), timeout)
             or await _answering(nodes.nodes_in(nodes.other_directories()), timeout))
     if not live:
-        raise Unavailable(f"no node responds on this machine (searched {own}): start one, "
+        raise Unavailable(f"no node of this user responds (searched {own}): start one, "
                           "e.g. with `coterie dev`, or set COTERIE_API")
     names = {status["cluster"] for status in live.values()}
     ids = {status["cluster_id"] for status in live.values()} - {None}  # None: it is yet to join

@@ -58,7 +58,7 @@ public final class Discovery {
       }
     });
     if (live.isEmpty()) {
-      throw new Problem("no_node", "no node responds on this machine; searched " + directories
+      throw new Problem("no_node", "no node of this user responds; searched " + directories
           + ": start one with `coterie dev`, or set COTERIE_API");
     }
     if (names.size() > 1 || ids.size() > 1) {
