@@ -39,7 +39,6 @@
 #include "runtime/run_marker.hpp"
 #include "runtime/start.hpp"
 #include "runtime/store_thread.hpp"
-#include "runtime/survey.hpp"
 #include "runtime/turn_meter.hpp"
 #include "runtime/warning_list.hpp"
 #include "runtime/zone_thread.hpp"
@@ -249,7 +248,8 @@ result<void> driver::impl::start() {
   if (!opened) return tl::unexpected(opened.error());
   network = std::move(*opened);
   if (proof.keys) log(log_level::info, in_words(proof));
-  opt.engine.genesis.listen = time_to_be_dialled(opt.bind, opt.engine.advertise);
+  // Nobody else knows a port that was free just now. On loopback answers come at once.
+  if (opt.engine.advertise.is_loopback()) opt.engine.genesis.listen = opt.bind.port == 0 ? 0ms : 1'500ms;
   asks = opt.engine.rejoin && home->has_cluster;
   has_settled = !asks;
   // With any other advertised address, the condition `unencrypted` says this.

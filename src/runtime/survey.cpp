@@ -111,16 +111,14 @@ result<std::vector<address>> find_origin(const net::transport_options& network, 
   if (auto ok = listener.open(network); !ok) return tl::unexpected(ok.error());
   std::erase(old_voters, founder.at);
   listener.dial(old_voters);
-  listener.run(time_to_be_dialled(network.bind, founder.at),
-               [&] { return voters.size() >= majority || !callers.empty(); });
-  listener.run(1'500ms, [&] { return !listener.is_dialling(); });
+  // Nobody dials a port that was free just now.
+  const auto is_done = [&] {
+    return voters.size() >= majority || !callers.empty() || (network.bind.port == 0 && !listener.is_dialling());
+  };
+  // A pause of this process ends only one step.
+  constexpr int steps = 30;
+  for (int step = 0; step < steps && !is_done(); ++step) listener.run(100ms, is_done);
   return voters.size() >= majority ? voters : callers;
-}
-
-duration time_to_be_dialled(const address& bind, const address& advertise) {
-  // Nobody else knows a port that was free just now. On loopback, connections open at once.
-  if (!advertise.is_loopback()) return swim::genesis_options().listen;
-  return bind.port == 0 ? 0ms : 1'500ms;
 }
 
 }  // namespace coterie::runtime
