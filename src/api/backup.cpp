@@ -258,7 +258,7 @@ result<std::vector<std::string>> replay(const engine::recovered_state& r, const 
 }
 
 result<restored> from_home_once(const std::filesystem::path& old, const new_home& o, const recovery_options& how) {
-  if (const auto previous = runtime::pending_rejoin(old))
+  if (const auto previous = runtime::pending_rejoin(old); previous && std::filesystem::is_directory(*previous / "db"))
     return fail(errc::bad_argument, fmt::format("the node in {} was rejoining, and had not caught up: recover from its "
                                                 "previous data in {}, or from another node",
                                                 old.string(), previous->string()));

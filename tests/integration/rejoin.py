@@ -36,6 +36,7 @@ def last_copy(folder: pathlib.Path) -> None:
         c.must("a", "kv", "put", "order", "17")
         c.stop("a")
         damage(folder / "a")
+        (folder / "a" / "rejoining").symlink_to("given-up/unknown")  # A rejoin has failed before it moved anything.
         said = refusal(c, "a", "--bootstrap", "single")
         check("a node without peers is not told to rejoin", "cluster recover" in said and "--rejoin" not in said, said)
         said = refusal(c, "a", "--bootstrap", "single", "--rejoin")
