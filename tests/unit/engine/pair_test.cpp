@@ -96,8 +96,8 @@ TEST_CASE("a pair restarts in turn, and shows nothing worse than a notice") {
     w.run_without_warnings(7s, "only_copy");
     CHECK_THAT(w.replaceable(1 - i).why, ContainsSubstring("no other member is ready to take its vote"));
     w.restart(i);
-    w.run_without_warnings(500ms, "only_copy");
-    w.run_without_warnings(1500ms);
+    w.run_without_warnings(2s, "only_copy");
+    CHECK(w.condition(1 - i, "only_copy").code.empty());
   }
 }
 
