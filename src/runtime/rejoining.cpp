@@ -29,6 +29,7 @@ result<void> begin_rejoin(const std::filesystem::path& home, cluster_id former) 
   if (!ec) fs::permissions(home / parent, fs::perms::owner_all, ec);
   const auto sync = [&] { return sync_directory(to) && sync_directory(to.parent_path()) && sync_directory(home); };
   if (!ec && !sync()) ec = make_error_code(std::errc::io_error);
+  if (!ec) fs::rename(home / "db", to / "db", ec);
   for (const auto* file : store_files)
     if (!ec && fs::exists(home / file, ec)) fs::rename(home / file, to / file, ec);
   if (!ec && !sync()) ec = make_error_code(std::errc::io_error);

@@ -25,7 +25,7 @@ result<void> dry_start(driver_options);
 std::uint64_t random_word();
 
 /// The names of the files and directories in a data directory that make up the store.
-inline constexpr std::array store_files{"db", "synced", "damaged", "suspect"};
+inline constexpr std::array store_files{"synced", "damaged", "suspect", "db"};
 
 /// A store and what a start reads of it. Where tables turn out to be damaged it is opened again, to find out which.
 struct loaded_store {
@@ -42,8 +42,8 @@ struct opened_home {
   std::string warning;       ///< for the log; empty = none
   bool has_cluster = false;  ///< it was in one before this start
 };
-/// Asks other nodes over `network` before it gives up data for `rejoin`, and before the first start of a copy that
-/// would stop its origin. A trial passes null, and assumes that their answers allow the start.
+/// Asks other nodes over `network` before it gives up data for `rejoin`, and before the first start of a copy, which
+/// might stop its origin. A trial passes null, and assumes that their answers allow the start.
 result<opened_home> open_home(const driver_options&, const net::transport_options* network);
 
 /// Returns the address of the member with this name if it is the one that a node bound to `at` advertises, and
