@@ -45,8 +45,7 @@ std::string genesis::forming_situation() const {
   if (opt_.only_joins) {
     const auto silent = silent_seeds();
     return "this node is rejoining, so it waits for a member of an existing cluster, and creates a new one only with "
-           "an "
-           "empty data directory" +
+           "an empty data directory" +
            (silent.empty() ? "" : "; " + silent);
   }
   if (opt_.expect != 0) return counting_situation();

@@ -206,8 +206,8 @@ struct cluster_init_options {
   std::vector<std::string> without;  ///< seeds
   std::string discard;               ///< a record
 };
-int cluster_resume(const common&, const std::string& id);
 int cluster_init(const common&, const cluster_init_options&);
+int cluster_resume(const common&, const std::string& id);
 struct tag_options {
   std::vector<std::string> set;  ///< k=v
   std::vector<std::string> remove;

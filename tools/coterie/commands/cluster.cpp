@@ -3,9 +3,9 @@
 
 #include <fmt/format.h>
 
-#include "base/level.hpp"
 #include "commands.hpp"
 #include "connection/answers.hpp"
+#include "connection/required_level.hpp"
 #include "render/documents.hpp"
 #include "shell/output.hpp"
 
@@ -150,15 +150,10 @@ int cluster_lead_from(const common& c, std::optional<std::string> zone) {
   return ok;
 }
 
-/// Formation by the operator's word. What that word is has to be seen whatever is asked for.
 int cluster_resume(const common& c, const std::string& id) {
   auto node = c.connect();
   const auto s = node.ask(wire::get_status{}, c.patience());
-  if (s.level.supported <= base_level)
-    throw command_error(
-        failed,
-        fmt::format("{} runs version {}, which cannot resume a cluster: use an upgraded node", s.node, s.version),
-        errc::unavailable);
+  require_level(s, base_level + 1, "cannot resume a cluster: use an upgraded node");
   node.ask(wire::resume_cluster{id}, c.patience());
   if (c.as_json)
     print(json{{"cluster_id", s.id.str()}, {"state", "resumed"}});
@@ -167,6 +162,7 @@ int cluster_resume(const common& c, const std::string& id) {
   return ok;
 }
 
+/// Formation by the operator's word. What that word is has to be seen whatever is asked for.
 int cluster_init(const common& c, const cluster_init_options& o) {
   if (o.without.empty() == o.discard.empty())
     throw command_error(wrong_usage,

@@ -9,6 +9,7 @@
 
 #include "commands.hpp"
 #include "commands/instance.hpp"
+#include "connection/required_level.hpp"
 #include "connection/restarts.hpp"
 #include "node/protocol.hpp"
 #include "render/cluster.hpp"
@@ -87,10 +88,8 @@ std::vector<wire::node_cursor> cursors_of(const std::string& journal, client& no
 }
 
 void need_cursor_commands(client& node, const common& c) {
-  if (const auto s = node.ask(wire::get_status{}, c.patience()); !knows_all_cursors(s))
-    throw command_error(
-        failed, fmt::format("{} runs version {}, which cannot change this cursor: upgrade it", s.node, s.version),
-        errc::unavailable);
+  require_level(node.ask(wire::get_status{}, c.patience()), level_with::edited_cursors,
+                "cannot change this cursor: upgrade it");
 }
 
 wire::edit_instance_cursor edit_of(const cursor_name& x, machine::cursor_edit what) {
