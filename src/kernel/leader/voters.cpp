@@ -7,7 +7,6 @@
 #include <map>
 #include <set>
 #include <string_view>
-#include <tuple>
 #include <utility>
 
 namespace coterie::engine {
@@ -25,7 +24,51 @@ struct misplaced_votes {
   friend auto operator<=>(const misplaced_votes&, const misplaced_votes&) = default;
 };
 
-/// In each `rank` below, the member with the lowest tuple wins, so `false` comes first.
+// In each of these ranks, the lowest value wins, so `false` comes first.
+// NOLINTBEGIN(modernize-use-nullptr): clang-tidy 14 misreads the generated comparisons.
+struct promotion_rank {
+  bool is_new, is_inactive, is_outside_lead_zone;
+  std::ptrdiff_t votes_in_zone;
+  duration::rep distance;
+  duration alive_since;
+  node_id id;
+  friend auto operator<=>(const promotion_rank&, const promotion_rank&) = default;
+};
+struct demotion_rank {
+  bool wants_vote, is_up, leads, is_healthy, is_active, is_in_lead_zone;
+  std::ptrdiff_t room_in_zone;
+  duration alive_for;
+  node_id id;
+  friend auto operator<=>(const demotion_rank&, const demotion_rank&) = default;
+};
+struct donor_rank {
+  misplaced_votes misplaced;
+  bool is_up;
+  std::ptrdiff_t room_in_zone;
+  duration::rep nearness;
+  node_id id;
+  friend auto operator<=>(const donor_rank&, const donor_rank&) = default;
+};
+struct recipient_rank {
+  misplaced_votes misplaced;
+  bool is_impaired, is_passive;
+  std::ptrdiff_t votes_in_zone;
+  duration::rep distance;
+  duration alive_since;
+  node_id id;
+  friend auto operator<=>(const recipient_rank&, const recipient_rank&) = default;
+};
+struct standby_rank {
+  bool is_dead, is_down_in_a_hurry, is_no_successor, is_not_awaited, is_zone_crowded, is_observer;
+  bool is_impaired, is_inactive;
+  std::ptrdiff_t replicas_in_zone;
+  duration::rep distance;
+  duration alive_since;
+  node_id id;
+  friend auto operator<=>(const standby_rank&, const standby_rank&) = default;
+};
+// NOLINTEND(modernize-use-nullptr)
+
 class selection {
  public:
   selection(const health_table& table, const vote_plans& plans, const voter_rules& rules)
@@ -167,8 +210,13 @@ class selection {
     const bool needs_lead_zone = missing_in_lead_zone(voters_, instead_of) > 0;
     const auto rank = [&](node_id id) {
       const auto& m = of(id);
-      return std::tuple(!is_stable(id), !m.is_active, !(needs_lead_zone && is_in_lead_zone(id)), in_zone[m.zone],
-                        distance_rank(id), -m.alive_for, id);
+      return promotion_rank{!is_stable(id),
+                            !m.is_active,
+                            !(needs_lead_zone && is_in_lead_zone(id)),
+                            in_zone[m.zone],
+                            distance_rank(id),
+                            -m.alive_for,
+                            id};
     };
     auto ready = standbys_;
     std::erase_if(ready, [&](node_id id) { return !is_ready(id) || !(is_stable(id) || is_urgent()); });
@@ -200,8 +248,8 @@ class selection {
       // With three zones, spreading the votes matters more than activity and the preferred zone.
       const bool is_wanted = !has_three_zones_ && !is_passive(id),
                  is_preferred = !has_three_zones_ && is_in_lead_zone(id);
-      return std::tuple(!declines(id), is_up(id), id == table_.self, is_healthy, is_wanted, is_preferred,
-                        -in_zone[m.zone], m.alive_for, id);
+      return demotion_rank{!declines(id), is_up(id),        id == table_.self, is_healthy, is_wanted,
+                           is_preferred,  -in_zone[m.zone], m.alive_for,       id};
     };
     auto out = voters_;
     std::ranges::sort(out, {}, rank);
@@ -279,7 +327,7 @@ class selection {
     if (now == misplaced_votes{}) return std::nullopt;
     auto in_zone = voters_by_zone();
     const auto rank = [&](const vote_move& m) {
-      return std::tuple(m.after, is_up(m.from), -in_zone[of(m.from).zone], -distance_rank(m.from), m.from);
+      return donor_rank{m.after, is_up(m.from), -in_zone[of(m.from).zone], -distance_rank(m.from), m.from};
     };
     std::optional<vote_move> best;
     for (const auto from : voters_) {
@@ -295,8 +343,8 @@ class selection {
     auto in_zone = voters_by_zone();
     const auto rank = [&](const vote_move& m) {
       const auto& to = of(m.to);
-      return std::tuple(m.after, is_impaired(to), is_passive(m.to), in_zone[to.zone], distance_rank(m.to),
-                        -to.alive_for, m.to);
+      return recipient_rank{
+          m.after, is_impaired(to), is_passive(m.to), in_zone[to.zone], distance_rank(m.to), -to.alive_for, m.to};
     };
     std::optional<vote_move> best;
     for (const auto id : standbys_) {
@@ -343,11 +391,10 @@ class selection {
       const auto votes = votes_in_zone[m.zone];
       const bool is_zone_crowded =
           has_three_zones_ && !m.zone.empty() && votes >= 2 && 2 * votes >= std::ssize(voters_);
-      return std::tuple(is_dead(id), hurries && !is_up(id),        // It could not take a vote.
-                        !is_successor(id), !awaited.contains(id),  // A vote is waiting for it.
-                        is_zone_crowded,                           // Its zone has too many votes.
-                        !is_standby(id),                           // The rest never displaces a standby.
-                        is_impaired(m), !m.is_active, replicas_in_zone[m.zone], distance_rank(id), -m.alive_for, id);
+      return standby_rank{is_dead(id),           hurries && !is_up(id), !is_successor(id),
+                          !awaited.contains(id), is_zone_crowded,       !is_standby(id),
+                          is_impaired(m),        !m.is_active,          replicas_in_zone[m.zone],
+                          distance_rank(id),     -m.alive_for,          id};
     };
     while (chosen.size() < number && !candidates.empty()) {
       const auto best = *std::ranges::min_element(candidates, {}, rank);
