@@ -14,6 +14,7 @@ sources = files(
   'leader/leaders.cpp',
   'leader/leadership.cpp',
   'leader/stop_check.cpp',
+  'leader/succession.cpp',
   'leader/tolerance.cpp',
   'leader/transfer_requests.cpp',
   'leader/views.cpp',

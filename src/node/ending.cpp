@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "kernel/leader/succession.hpp"
 #include "kernel/members/non_voters.hpp"
 #include "node/services.hpp"
 #include "raft/quorum.hpp"
@@ -154,7 +155,7 @@ bool ending::settle() {
   // closing the session does not need, and if it outlasts that, the session expires.
   const bool has_command = work.bounded && !leaving && has_peer();
   if (has_command && contact && now < e.deadline - min_timeout) {
-    if (has_staying_voter()) hands_over();
+    if (leads_beside_staying_voter()) hands_over();
     return false;
   }
   if (leaving && !all_.leader.joining.is_removed()) {
@@ -224,7 +225,7 @@ bool ending::completes_farewell() {
 
 // If all voters have only announced their stops, as during a reload of all machines, the leader stays.
 bool ending::hands_over() {
-  return ((now_ && !now_->is_reversible) || has_staying_voter()) && all_.leader.executor.hand_over();
+  return ((now_ && !now_->is_reversible) || leads_beside_staying_voter()) && all_.leader.executor.hand_over();
 }
 
 bool ending::has_peer() const {
@@ -232,9 +233,8 @@ bool ending::has_peer() const {
   return std::ranges::any_of(all_.members.everybody(), is_peer);
 }
 
-bool ending::has_staying_voter() const {
-  const auto stays = [this](node_id id) { return id != ctx_.self && all_.members.lives(id); };
-  return all_.replica && std::ranges::any_of(all_.replica->core().conf().voters, stays);
+bool ending::leads_beside_staying_voter() const {
+  return all_.replica && all_.replica->leader() == ctx_.self && has_staying_voter(all_.leader.monitor.replicas());
 }
 
 // Else the others would have one voter less until this node is back, and might need it. The leader sees to it, and so
@@ -246,39 +246,20 @@ bool ending::hands_vote_on() {
   const auto& conf = all_.replica->core().conf();
   const auto leader = all_.replica->leader();
   // A joint configuration needs a majority of the old voters, too.
-  const bool needed = conf.joint() ? has_staying_voter() : votes_can_move();
-  const bool waits = conf.is_voter(ctx_.self) && needed && (leader != ctx_.self || conf.voters.size() > 1);
+  const auto is_needed = conf.joint() ? has_staying_voter : votes_can_move;
+  const bool waits = conf.is_voter(ctx_.self) && (leader != ctx_.self || conf.voters.size() > 1) &&
+                     is_needed(all_.leader.monitor.electable_members());
   now_->led_by_others = waits ? now + next_leader_within : instant::min();
   // If all voters are stopping, this leader first moves the votes of the others.
-  if (waits && leader == ctx_.self && !conf.joint() && has_staying_voter()) all_.leader.executor.hand_over();
+  if (waits && !conf.joint() && leads_beside_staying_voter()) all_.leader.executor.hand_over();
   return waits;
-}
-
-bool ending::votes_can_move() const {
-  const auto& conf = all_.replica->core().conf();
-  const auto& log = all_.replica->machine();
-  std::size_t voters = 0, takers = 0;
-  for (const auto& [id, m] : log.members()) {
-    if (id == ctx_.self || m.removed || !all_.members.lives(id)) continue;
-    if (conf.is_voter(id))
-      ++voters;
-    else if (log.has_session(id) && !is_non_voter(id, all_.members))
-      ++takers;
-  }
-  const auto majority = conf.voters.size() / 2 + 1;
-  return voters >= majority ? takers > 0 : voters + takers >= std::min(majority, fewest_voters);
 }
 
 // The rules are those of tests/model/pair.cpp. Both nodes stay until the change is committed, because neither can start
 // alone from the joint configuration. They then wait for the new leader, which closes their sessions.
 bool ending::awaits_sole_vote() {
   if (!ctx_.opt->transfer_vote_on_stop || !all_.replica) return false;
-  const auto may_become_ready = [this](const auto& m) {
-    return m.first != ctx_.self && !m.second.removed && all_.members.lives(m.first) &&
-           !is_non_voter(m.first, all_.members);
-  };
-  if (all_.leader.executor.offers_vote() && std::ranges::any_of(all_.replica->machine().members(), may_become_ready))
-    return true;
+  if (all_.leader.executor.offers_vote() && may_find_successor(all_.leader.monitor.electable_members())) return true;
   const auto now = ctx_.now.steady;
   const auto& core = all_.replica->core();
   const bool contact = outbox::quorum_contact(&*all_.replica, now), has_seen_change = now < next_voter_leads_by_;

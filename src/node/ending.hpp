@@ -75,11 +75,9 @@ class ending {
   /// Returns true while this node leads and may yet hand that over.
   bool hands_over();
   bool has_peer() const;
-  bool has_staying_voter() const;
+  bool leads_beside_staying_voter() const;
   /// Its vote is on its way to another member.
   bool hands_vote_on();
-  /// Returns true if the leader can still move votes to the members that keep running.
-  bool votes_can_move() const;
   /// Returns true while the only vote of the cluster is moving, or may still move away from this node.
   bool awaits_sole_vote();
   context& ctx_;

@@ -92,7 +92,7 @@ void health_monitor::add_replication(health_table& table) const {
   }
 }
 
-health_table health_monitor::build(const impairments& impaired, bool has_all_members) const {
+health_table health_monitor::build(const impairments& impaired, scope rows) const {
   const auto& state = k_.replica->machine();
   health_table table{k_.ctx.self, k_.replica->core().conf()};
   table.are_voters_changing = table.conf.joint() || !k_.replica->core().conf_committed();
@@ -100,13 +100,16 @@ health_table health_monitor::build(const impairments& impaired, bool has_all_mem
   table.transfers_sole_vote = k_.opt.transfer_vote_on_stop && table.conf.voters.size() == 1;
   for (const auto id : table.conf.members()) add_row(table, id);
   add_replication(table);
-  if (has_all_members) {
+  if (rows == scope::electable)
+    for (const auto& [id, record] : state.members())
+      if (!record.removed && !is_non_voter(id, k_.members)) add_row(table, id);
+  if (rows == scope::all) {
     for (const auto& [id, record] : state.members())
       if (!record.removed || state.has_session(id)) add_row(table, id);
     for (const auto& m : k_.members.everybody())
       if (m.state == swim::member_state::stopping) add_row(table, m.info.id);
   }
-  if (has_all_members && table.transfers_sole_vote)
+  if (rows == scope::all && table.transfers_sole_vote)
     for (const auto& [epoch, client] : state.client_sessions())
       if (const auto row = table.members.find(client.node);
           row != table.members.end() && !state.clients().is_revoked(epoch))

@@ -2,6 +2,7 @@
 // lack. It runs on every node, tests addresses, and shares what only this node knows, but decides no role.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <string>
@@ -21,10 +22,14 @@ class health_monitor {
   void refresh_conditions() { impairments_ = impairments_in(find_conditions()); }
 
   /// Returns the table for the voters, the standbys and this node. It works without a leader, but needs a replica.
-  health_table replicas() const { return build(impairments_, false); }
-  health_table replicas(const wire::conditions& current) const { return build(impairments_in(current), false); }
+  health_table replicas() const { return build(impairments_, scope::replicas); }
+  health_table replicas(const wire::conditions& current) const {
+    return build(impairments_in(current), scope::replicas);
+  }
   /// Returns the table for all members, which takes longer in a large cluster.
-  health_table all_members() const { return build(impairments_, true); }
+  health_table all_members() const { return build(impairments_, scope::all); }
+  /// Omits the observers that are non-voters, which are most members of such a cluster.
+  health_table electable_members() const { return build(impairments_, scope::electable); }
   /// The leader calls this every 100 ms instead. It also tests addresses, and fills in `behind_for` and `stalled_for`.
   health_table watch();
 
@@ -46,10 +51,11 @@ class health_monitor {
     log_index stored{};
     wire::site_report report{};
   };
+  enum class scope : std::uint8_t { replicas, electable, all };
   using impairments = std::map<std::string, std::string>;  ///< a summary for each name
 
   static impairments impairments_in(const wire::conditions&);
-  health_table build(const impairments&, bool has_all_members) const;
+  health_table build(const impairments&, scope) const;
   member_row& add_row(health_table&, node_id) const;
   void add_replication(health_table&) const;
   void share_report();
