@@ -19,7 +19,7 @@ namespace coterie::wire {
 /// A cache whose values travel tells what a key has now. The copy with the later time stays, then that of the larger
 /// node id.
 struct cache_copy {
-  std::uint64_t time = 0;    ///< This is a hybrid time (local::copy_clock). If a request has 0, the node chooses it.
+  std::uint64_t time = 0;    ///< This is a hybrid time (local::copy_order). If a request has 0, the node chooses it.
   std::uint32_t schema = 0;  ///< version of how the value is written
   std::optional<std::string> value{};  ///< nullopt = none
 };
