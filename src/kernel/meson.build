@@ -18,6 +18,7 @@ sources = files(
   'leader/tolerance.cpp',
   'leader/transfer_requests.cpp',
   'leader/views.cpp',
+  'leader/vote_order.cpp',
   'leader/voters.cpp',
   'log/disk_queue.cpp',
   'log/disk_watch.cpp',

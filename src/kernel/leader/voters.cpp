@@ -9,20 +9,14 @@
 #include <string_view>
 #include <utility>
 
+#include "kernel/leader/vote_order.hpp"
+
 namespace coterie::engine {
 
 namespace {
 
 constexpr duration distance_step = 4ms;  // Smaller differences show load rather than distance.
 constexpr duration unknown_distance = 1s;
-
-/// How many votes are misplaced, with the most important kind first. A healthy voter loses its vote only if that lowers
-/// this value, so votes cannot move in a cycle.
-struct misplaced_votes {
-  std::size_t missing_in_lead_zone = 0, in_crowded_zones = 0, passive = 0;
-  // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads the generated comparison.
-  friend auto operator<=>(const misplaced_votes&, const misplaced_votes&) = default;
-};
 
 // In each of these ranks, the lowest value wins, so `false` comes first.
 // NOLINTBEGIN(modernize-use-nullptr): clang-tidy 14 misreads the generated comparisons.
@@ -33,13 +27,6 @@ struct promotion_rank {
   duration alive_since;
   node_id id;
   friend auto operator<=>(const promotion_rank&, const promotion_rank&) = default;
-};
-struct demotion_rank {
-  bool wants_vote, is_up, leads, is_healthy, is_active, is_in_lead_zone;
-  std::ptrdiff_t room_in_zone;
-  duration alive_for;
-  node_id id;
-  friend auto operator<=>(const demotion_rank&, const demotion_rank&) = default;
 };
 struct donor_rank {
   misplaced_votes misplaced;
@@ -72,7 +59,12 @@ struct standby_rank {
 class selection {
  public:
   selection(const health_table& table, const vote_plans& plans, const voter_rules& rules)
-      : table_(table), plans_(plans), rules_(rules), voters_(table.conf.voters), standbys_(table.conf.learners) {
+      : table_(table),
+        plans_(plans),
+        rules_(rules),
+        order_(table, plans, rules),
+        voters_(table.conf.voters),
+        standbys_(table.conf.learners) {
     std::set<std::string_view> zones;
     for (const auto& [id, m] : table.members) {
       if (!m.is_registered || m.is_non_voter) continue;
@@ -241,19 +233,8 @@ class selection {
   }
 
   bool demote(std::size_t number) {
-    auto in_zone = voters_by_zone();
-    const auto rank = [&](node_id id) {
-      const auto& m = of(id);
-      const bool is_healthy = is_caught_up(m) && !stops_or_has_stopped(m);
-      // With three zones, spreading the votes matters more than activity and the preferred zone.
-      const bool is_wanted = !has_three_zones_ && !is_passive(id),
-                 is_preferred = !has_three_zones_ && is_in_lead_zone(id);
-      return demotion_rank{!declines(id), is_up(id),        id == table_.self, is_healthy, is_wanted,
-                           is_preferred,  -in_zone[m.zone], m.alive_for,       id};
-    };
     auto out = voters_;
-    std::ranges::sort(out, {}, rank);
-    out.resize(number);
+    for (const auto id : order_.elect({}, voters_, voters_.size() - number)) std::erase(out, id);
     return change(out);
   }
 
@@ -409,6 +390,7 @@ class selection {
   const health_table& table_;
   const vote_plans& plans_;
   const voter_rules& rules_;
+  const vote_order order_;
   std::vector<node_id> voters_, standbys_;
   std::vector<node_id> electable_;  // The registered members, except non-voters. The fields below describe them.
   std::size_t in_lead_zone_ = 0;

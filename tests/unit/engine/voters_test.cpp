@@ -163,13 +163,13 @@ TEST_CASE("a voter that left is made up for at once, in one change") {
 
 TEST_CASE("shrinking members shrink the voters: the dead first, the leader never") {
   auto members = fit_up_to(4);
-  CHECK(choose(conf({1, 2, 3, 4}), members) == conf({1, 3, 4}, {2}));
-  members[3] = dead(4, 1s);
   CHECK(choose(conf({1, 2, 3, 4}), members) == conf({1, 2, 3}, {4}));
+  members[1] = dead(2, 1s);
+  CHECK(choose(conf({1, 2, 3, 4}), members) == conf({1, 3, 4}, {2}));
   CHECK(choose(conf({1, 2}), fit_up_to(2)) == conf({1}, {2}));
   // Of five one left: four stay, one of which goes in the same change.
   members = fit_up_to(4);
-  CHECK(choose(conf({1, 2, 3, 4, 5}), members) == conf({1, 3, 4}, {2}));
+  CHECK(choose(conf({1, 2, 3, 4, 5}), members) == conf({1, 2, 3}, {4}));
 }
 
 TEST_CASE("a last voter that left gives its vote to whoever is made ready for it") {
@@ -253,7 +253,7 @@ TEST_CASE("the number of voters follows who lives") {
   SECTION("four that live are made three, though a fifth is still a member") {
     members = fit_up_to(5);
     members[4] = dead(5, 60s);
-    CHECK(choose(conf({1, 2, 3, 4}, {5}), members) == conf({1, 3, 4}, {2, 5}));
+    CHECK(choose(conf({1, 2, 3, 4}, {5}), members) == conf({1, 2, 3}, {4, 5}));
     // Unless that one is about to vote.
     members[4] = fit(5);
     members[4].alive_for = 1s;
@@ -345,6 +345,24 @@ TEST_CASE("an impaired member ranks last for a vote, but is neither excluded nor
   CHECK(next_voters() == ids({1, 2, 5}));
 }
 
+TEST_CASE("a demotion keeps the placement, and then the healthy and the near voters") {
+  const auto now = conf({1, 2, 3, 4, 5});
+  auto members = fit_up_to(4);
+  members[1].is_impaired = true;
+  CHECK(choose(now, members) == conf({1, 3, 4}, {2}));
+  members = {fit(1, "x"), fit(2, "y"), fit(3, "z"), fit(4, "z")};
+  members[1].is_impaired = true;
+  members[2].distance = 40ms;
+  CHECK(choose(now, members) == conf({1, 2, 4}, {3}));
+  // Two votes go at once, and each zone keeps one.
+  members = {fit(1, "x"), fit(2, "y"), fit(3, "y"), fit(4, "z"), fit(5, "z")};
+  CHECK(choose(now, members, true, {3})->voters == ids({1, 2, 4}));
+  // The preferred one of two zones needs only the majority.
+  members = {fit(1, "x"), fit(2, "x"), fit(3, "x"), fit(4, "y"), fit(5, "y")};
+  members[0].lead_zone = true;
+  CHECK(choose(now, members, true, {3})->voters == ids({1, 2, 4}));
+}
+
 TEST_CASE("two are kept ready, the others observe") {
   CHECK(choose(conf({1, 2, 3, 4, 5}), fit_up_to(9)) == conf({1, 2, 3, 4, 5}, {6, 7}));
   CHECK(choose(conf({1, 2, 3, 4, 5}, {6, 7, 8, 9}), fit_up_to(9)) == conf({1, 2, 3, 4, 5}, {6, 7}));
@@ -428,7 +446,7 @@ TEST_CASE("the preferred one of two zones gets the majority") {
   for (auto& m : members) m.lead_zone = m.zone == "a";
   CHECK(settled(conf({1, 4, 5, 6, 7}), members).voters == ids({1, 2, 3, 6, 7}));
   members.erase(members.begin() + 2);
-  CHECK(settled(conf({1, 2, 4, 5, 6}), members).voters == ids({1, 2, 6}));
+  CHECK(settled(conf({1, 2, 4, 5, 6}), members).voters == ids({1, 2, 4}));
 }
 
 TEST_CASE("voters that stop together are replaced in one change") {
