@@ -20,14 +20,6 @@ constexpr duration unknown_distance = 1s;
 
 // In each of these ranks, the lowest value wins, so `false` comes first.
 // NOLINTBEGIN(modernize-use-nullptr): clang-tidy 14 misreads the generated comparisons.
-struct promotion_rank {
-  bool is_new, is_inactive, is_outside_lead_zone;
-  std::ptrdiff_t votes_in_zone;
-  duration::rep distance;
-  duration alive_since;
-  node_id id;
-  friend auto operator<=>(const promotion_rank&, const promotion_rank&) = default;
-};
 struct donor_rank {
   misplaced_votes misplaced;
   bool is_up;
@@ -198,27 +190,9 @@ class selection {
 
   /// Returns the standby that should get the next vote, or zero if none may.
   node_id best_standby(node_id instead_of = {}) const {
-    auto in_zone = voters_by_zone(instead_of);
-    const bool needs_lead_zone = missing_in_lead_zone(voters_, instead_of) > 0;
-    const auto rank = [&](node_id id) {
-      const auto& m = of(id);
-      return promotion_rank{!is_stable(id),
-                            !m.is_active,
-                            !(needs_lead_zone && is_in_lead_zone(id)),
-                            in_zone[m.zone],
-                            distance_rank(id),
-                            -m.alive_for,
-                            id};
-    };
     auto ready = standbys_;
     std::erase_if(ready, [&](node_id id) { return !is_ready(id) || !(is_stable(id) || is_urgent()); });
-    if (ready.empty()) return {};
-    std::ranges::sort(ready, {}, rank);
-    // An impaired standby yields only to one that places the votes as well, or rebalance() would undo the choice.
-    const auto healthy = std::ranges::find_if(ready, [&](node_id id) {
-      return !is_impaired(of(id)) && misplaced_with(id, instead_of) <= misplaced_with(ready.front(), instead_of);
-    });
-    return healthy == ready.end() ? ready.front() : *healthy;
+    return ready.empty() ? node_id() : order_.elect(voters_with({}, {instead_of}), ready, 1).back();
   }
 
   // ---- the rules. Each returns true if it has changed the voters. ----

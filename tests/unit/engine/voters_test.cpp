@@ -363,6 +363,14 @@ TEST_CASE("a demotion keeps the placement, and then the healthy and the near vot
   CHECK(choose(now, members, true, {3})->voters == ids({1, 2, 4}));
 }
 
+TEST_CASE("a passive or new standby gets a vote before one that would crowd a zone") {
+  std::vector members{fit(1, "x"), fit(2, "y"), fit(3, "z"), fit(4, "x"), fit(5, "z")};
+  members[2].stopping = true;
+  SECTION("passive") { members[4].active = false; }
+  SECTION("new") { members[4].alive_for = 1s; }
+  CHECK(choose(conf({1, 2, 3}, {4, 5}), members, true, {3})->voters == ids({1, 2, 5}));
+}
+
 TEST_CASE("two are kept ready, the others observe") {
   CHECK(choose(conf({1, 2, 3, 4, 5}), fit_up_to(9)) == conf({1, 2, 3, 4, 5}, {6, 7}));
   CHECK(choose(conf({1, 2, 3, 4, 5}, {6, 7, 8, 9}), fit_up_to(9)) == conf({1, 2, 3, 4, 5}, {6, 7}));
