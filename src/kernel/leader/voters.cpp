@@ -20,23 +20,6 @@ constexpr duration unknown_distance = 1s;
 
 // In each of these ranks, the lowest value wins, so `false` comes first.
 // NOLINTBEGIN(modernize-use-nullptr): clang-tidy 14 misreads the generated comparisons.
-struct donor_rank {
-  misplaced_votes misplaced;
-  bool is_up;
-  std::ptrdiff_t room_in_zone;
-  duration::rep nearness;
-  node_id id;
-  friend auto operator<=>(const donor_rank&, const donor_rank&) = default;
-};
-struct recipient_rank {
-  misplaced_votes misplaced;
-  bool is_impaired, is_passive;
-  std::ptrdiff_t votes_in_zone;
-  duration::rep distance;
-  duration alive_since;
-  node_id id;
-  friend auto operator<=>(const recipient_rank&, const recipient_rank&) = default;
-};
 struct standby_rank {
   bool is_dead, is_down_in_a_hurry, is_no_successor, is_not_awaited, is_zone_crowded, is_observer;
   bool is_impaired, is_inactive;
@@ -271,42 +254,28 @@ class selection {
     return voters_.size() % 2 == 0 && wanted < voters_.size() && are_all_up && demote(1);
   }
 
-  struct vote_move {
-    misplaced_votes after;
-    node_id from, to;
-  };
-
-  /// Returns the move of a vote to that member that improves the placement most, or nothing if none improves it.
-  std::optional<vote_move> best_move(node_id to, bool may_spread) const {
+  node_ids donors_for(node_id recipient, bool may_spread) const {
     const auto now = misplaced_with();
-    if (now == misplaced_votes{}) return std::nullopt;
-    auto in_zone = voters_by_zone();
-    const auto rank = [&](const vote_move& m) {
-      return donor_rank{m.after, is_up(m.from), -in_zone[of(m.from).zone], -distance_rank(m.from), m.from};
-    };
-    std::optional<vote_move> best;
-    for (const auto from : voters_) {
-      const vote_move m{misplaced_with(to, from), from, to};
+    node_ids donors;
+    for (const auto id : voters_) {
+      const auto after = misplaced_with(recipient, id);
       const bool is_due =
-          may_spread || m.after.missing_in_lead_zone < now.missing_in_lead_zone || m.after.passive < now.passive;
-      if (from != table_.self && m.after < now && is_due && (!best || rank(m) < rank(*best))) best = m;
+          may_spread || after.missing_in_lead_zone < now.missing_in_lead_zone || after.passive < now.passive;
+      if (id != table_.self && after < now && is_due) donors.push_back(id);
     }
-    return best;
+    return donors;
   }
 
   void rebalance() {
-    auto in_zone = voters_by_zone();
-    const auto rank = [&](const vote_move& m) {
-      const auto& to = of(m.to);
-      return recipient_rank{
-          m.after, is_impaired(to), is_passive(m.to), in_zone[to.zone], distance_rank(m.to), -to.alive_for, m.to};
-    };
-    std::optional<vote_move> best;
+    std::map<vote_rank, std::pair<node_ids, node_id>> moves;
     for (const auto id : standbys_) {
       if (!is_ready(id) || !is_stable(id) || !of(id).has_session) continue;
-      if (const auto m = best_move(id, plans_.may_spread); m && (!best || rank(*m) < rank(*best))) best = m;
+      auto out = donors_for(id, plans_.may_spread);
+      if (out.empty()) continue;
+      for (const auto stays : order_.elect(voters_with(id, out), out, out.size() - 1)) std::erase(out, stays);
+      moves[order_.rank(id, voters_with({}, out))] = {out, id};
     }
-    if (best) change({best->from}, best->to);
+    if (!moves.empty()) change(moves.begin()->second.first, moves.begin()->second.second);
   }
 
   // ---- standbys ----
@@ -318,7 +287,7 @@ class selection {
     for (const auto id : candidates) {
       const auto& m = of(id);
       if (!is_up(id) || !m.is_active) continue;
-      if (!helps.contains(m.zone)) helps[m.zone] = best_move(id, false).has_value();
+      if (!helps.contains(m.zone)) helps[m.zone] = !donors_for(id, false).empty();
       if (helps[m.zone]) awaited.insert(id);
     }
     return awaited;

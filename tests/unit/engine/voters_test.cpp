@@ -126,8 +126,8 @@ TEST_CASE("the zone that is to lead gets a standby, then one vote, of the zone w
   members[5].lead_zone = members[6].lead_zone = true;
   const voter_rules rules{.max_voters = 3, .standbys = 1};
   CHECK(choose(conf({1, 2, 3}, {4}), members, false, rules) == conf({1, 2, 3}, {6}));
-  CHECK(choose(conf({1, 2, 3}, {6}), members, true, rules)->voters == ids({1, 3, 6}));
-  CHECK(!choose(conf({1, 3, 6}, {2}), members, true, rules));
+  CHECK(choose(conf({1, 2, 3}, {6}), members, true, rules)->voters == ids({1, 2, 6}));
+  CHECK(!choose(conf({1, 2, 6}, {3}), members, true, rules));
 }
 
 TEST_CASE("a new member learns first, and votes when it is stable and has the log") {
@@ -371,6 +371,15 @@ TEST_CASE("a passive or new standby gets a vote before one that would crowd a zo
   CHECK(choose(conf({1, 2, 3}, {4, 5}), members, true, {3})->voters == ids({1, 2, 5}));
 }
 
+TEST_CASE("a move takes the vote of a voter that is down, behind or impaired before that of a healthy one") {
+  std::vector members{fit(1, "x"), fit(2, "y"), fit(3, "y"), fit(4, "z")};
+  const std::uint64_t weak = GENERATE(2, 3);
+  SECTION("down") { members[weak - 1] = dead(weak, 1s, "y"); }
+  SECTION("behind") { members[weak - 1].caught_up = false; }
+  SECTION("impaired") { members[weak - 1].is_impaired = true; }
+  CHECK(choose(conf({1, 2, 3}, {4}), members) == conf({1, 5 - weak, 4}, {weak}));
+}
+
 TEST_CASE("two are kept ready, the others observe") {
   CHECK(choose(conf({1, 2, 3, 4, 5}), fit_up_to(9)) == conf({1, 2, 3, 4, 5}, {6, 7}));
   CHECK(choose(conf({1, 2, 3, 4, 5}, {6, 7, 8, 9}), fit_up_to(9)) == conf({1, 2, 3, 4, 5}, {6, 7}));
@@ -443,8 +452,8 @@ TEST_CASE("no vote moves between two zones while the third is down") {
 TEST_CASE("active members take the majority back from passive ones") {
   auto members = fit_up_to(8);
   for (std::size_t i = 3; i < 8; ++i) members[i].active = false;
-  CHECK(choose(conf({1, 2, 4, 5, 6}, {3, 7}), members, false) == conf({1, 2, 3, 5, 6}, {4, 7}));
-  CHECK(settled(conf({1, 4, 5, 6, 7}, {8}), members, {.standbys = 1}).voters == ids({1, 2, 3, 6, 7}));
+  CHECK(choose(conf({1, 2, 4, 5, 6}, {3, 7}), members, false) == conf({1, 2, 3, 4, 5}, {6, 7}));
+  CHECK(settled(conf({1, 4, 5, 6, 7}, {8}), members, {.standbys = 1}).voters == ids({1, 2, 3, 4, 5}));
   members[3].follows = false;  // its session has lapsed, which does not make it passive
   CHECK(!choose(conf({1, 2, 4, 5, 6}, {3, 7}), members));
 }
@@ -452,7 +461,7 @@ TEST_CASE("active members take the majority back from passive ones") {
 TEST_CASE("the preferred one of two zones gets the majority") {
   std::vector members{fit(1, "a"), fit(2, "a"), fit(3, "a"), fit(4, "b"), fit(5, "b"), fit(6, "b"), fit(7, "b")};
   for (auto& m : members) m.lead_zone = m.zone == "a";
-  CHECK(settled(conf({1, 4, 5, 6, 7}), members).voters == ids({1, 2, 3, 6, 7}));
+  CHECK(settled(conf({1, 4, 5, 6, 7}), members).voters == ids({1, 2, 3, 4, 5}));
   members.erase(members.begin() + 2);
   CHECK(settled(conf({1, 2, 4, 5, 6}), members).voters == ids({1, 2, 4}));
 }
