@@ -15,18 +15,11 @@ namespace coterie::engine {
 
 namespace {
 
-constexpr duration distance_step = 4ms;  // Smaller differences show load rather than distance.
-constexpr duration unknown_distance = 1s;
-
 // In each of these ranks, the lowest value wins, so `false` comes first.
 // NOLINTBEGIN(modernize-use-nullptr): clang-tidy 14 misreads the generated comparisons.
 struct standby_rank {
   bool is_dead, is_down_in_a_hurry, is_no_successor, is_not_awaited, is_zone_crowded, is_observer;
-  bool is_impaired, is_inactive;
-  std::ptrdiff_t replicas_in_zone;
-  duration::rep distance;
-  duration alive_since;
-  node_id id;
+  member_rank member;
   friend auto operator<=>(const standby_rank&, const standby_rank&) = default;
 };
 // NOLINTEND(modernize-use-nullptr)
@@ -101,14 +94,6 @@ class selection {
   bool is_stable(node_id id) const { return of(id).alive_for >= rules_.stable_after; }
   bool is_ready(node_id id) const {
     return plans_.offers_vote || is_successor(id) ? may_take_sole_vote(of(id), plans_.readiness) : may_vote(of(id));
-  }
-
-  /// Distance counts only if all members have a zone, because the nearest ones might otherwise share a building.
-  duration::rep distance_rank(node_id id) const {
-    const auto origin = table_.members.find(plans_.best_leader);
-    if (!are_all_zoned_ || id == plans_.best_leader || origin == table_.members.end()) return 0;
-    const auto measured = plans_.best_leader == table_.self ? of(id).gossip_round_trip : std::nullopt;
-    return measured.value_or(estimate(origin->second.place, of(id).place).value_or(unknown_distance)) / distance_step;
   }
 
   // ---- sets of voters ----
@@ -315,10 +300,13 @@ class selection {
       const auto votes = votes_in_zone[m.zone];
       const bool is_zone_crowded =
           has_three_zones_ && !m.zone.empty() && votes >= 2 && 2 * votes >= std::ssize(voters_);
-      return standby_rank{is_dead(id),           hurries && !is_up(id), !is_successor(id),
-                          !awaited.contains(id), is_zone_crowded,       !is_standby(id),
-                          is_impaired(m),        !m.is_active,          replicas_in_zone[m.zone],
-                          distance_rank(id),     -m.alive_for,          id};
+      return standby_rank{is_dead(id),
+                          hurries && !is_up(id),
+                          !is_successor(id),
+                          !awaited.contains(id),
+                          is_zone_crowded,
+                          !is_standby(id),
+                          order_.rank_member(id, replicas_in_zone[m.zone])};
     };
     while (chosen.size() < number && !candidates.empty()) {
       const auto best = *std::ranges::min_element(candidates, {}, rank);

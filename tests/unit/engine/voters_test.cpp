@@ -380,6 +380,14 @@ TEST_CASE("a move takes the vote of a voter that is down, behind or impaired bef
   CHECK(choose(conf({1, 2, 3}, {4}), members) == conf({1, 5 - weak, 4}, {weak}));
 }
 
+TEST_CASE("in a hurry, a stable member becomes a standby before a new one") {
+  auto members = fit_up_to(5);
+  members[2].stopping = true;
+  members[3].alive_for = 1s;
+  members[4].active = false;
+  CHECK(choose(conf({1, 2, 3}), members, true, {.max_voters = 3, .standbys = 1}) == conf({1, 2, 3}, {5}));
+}
+
 TEST_CASE("two are kept ready, the others observe") {
   CHECK(choose(conf({1, 2, 3, 4, 5}), fit_up_to(9)) == conf({1, 2, 3, 4, 5}, {6, 7}));
   CHECK(choose(conf({1, 2, 3, 4, 5}, {6, 7, 8, 9}), fit_up_to(9)) == conf({1, 2, 3, 4, 5}, {6, 7}));
