@@ -1,5 +1,5 @@
 // What one node knows about the members and their links. health_monitor fills this table, and the rules in fitness.hpp,
-// voters.hpp, succession.hpp, leaders.hpp and tolerance.hpp are pure functions of it.
+// vote_order.hpp, voters.hpp, succession.hpp, leaders.hpp and tolerance.hpp are pure functions of it.
 #pragma once
 
 #include <cstdint>

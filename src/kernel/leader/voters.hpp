@@ -25,19 +25,21 @@ inline constexpr std::size_t fewest_voters = 3;
 
 /// Returns the next configuration, or nothing if the current one, which must be committed and not joint, is right.
 ///
-/// Removed members lose their roles first. Only a standby gets a vote, and the first rule that applies decides:
+/// These rules say how many votes change hands, and between which candidates. vote_order.hpp then chooses among those.
+/// Removed members lose their roles first. Only a standby that `may_vote` gets a vote. It must also be stable, unless a
+/// voter is stopping or it is a successor. The first rule that applies decides:
 ///
-/// 1. Surplus voters become standbys, if there are more than `wanted_voters` allows for the registered members.
+/// 1. Surplus voters become standbys, if there are more than `wanted_voters` allows for the electable members. With
+///    fewer than three zones, a preferred zone of two or more members also limits them, so that it can be a majority.
 /// 2. The only voter passes its vote to a successor.
-/// 3. Standbys replace voters that are stopping, dead, non-voters or far behind. The leader replaces itself only if it
-///    is a non-voter or offers its vote. If so many stop that no majority would remain, two are demoted instead.
+/// 3. Standbys replace voters that are stopping, dead, non-voters or far behind, in that order: one voter, or as many
+///    as it takes for a majority that keeps running. The leader replaces itself only if it is a non-voter or offers its
+///    vote. If that gives no such majority, although three voters keep running, two are demoted as well.
 /// 4. The voters grow to a higher odd number, up to the number of living members.
-/// 5. Two voters are demoted, of which one or both are dead, or one is demoted to make their number odd.
-/// 6. One vote moves if that strictly improves the placement: toward the preferred zone, away from a crowded zone, or
-///    away from a passive majority.
+/// 5. Two voters are demoted, of which one or both are lost, or one is demoted to make their number odd.
+/// 6. One vote moves from a follower if that lowers `misplaced_votes`, so votes cannot move in a cycle.
 ///
-/// An impaired standby gets a vote only if no other one would place the votes as well. Each change leaves a living
-/// majority among both the old and the new voters. The standbys are chosen last.
+/// Each change leaves a living majority among both the old and the new voters. The standbys are chosen last.
 std::optional<raft::configuration> choose_voters(const health_table&, const vote_plans&, const voter_rules&);
 
 /// If the only voter's machine is passive, returns the members on active machines that want its vote.

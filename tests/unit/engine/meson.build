@@ -70,6 +70,7 @@ sources = files(
   'upgrade_guard_test.cpp',
   'views_test.cpp',
   'vote_moves_test.cpp',
+  'vote_order_test.cpp',
   'voters_test.cpp',
 )
 uses = [nodes_dep]

@@ -388,6 +388,13 @@ TEST_CASE("in a hurry, a stable member becomes a standby before a new one") {
   CHECK(choose(conf({1, 2, 3}), members, true, {.max_voters = 3, .standbys = 1}) == conf({1, 2, 3}, {5}));
 }
 
+TEST_CASE("the only vote passes to a healthy successor before an impaired one") {
+  auto members = fit_up_to(3);
+  members[1].is_impaired = true;
+  const vote_plans plans{.best_leader = n(1), .successors = ids({2, 3})};
+  CHECK(choose_voters(table_of(conf({1}, {2, 3}), n(1), members), plans, {1}) == conf({3}, {1, 2}));
+}
+
 TEST_CASE("two are kept ready, the others observe") {
   CHECK(choose(conf({1, 2, 3, 4, 5}), fit_up_to(9)) == conf({1, 2, 3, 4, 5}, {6, 7}));
   CHECK(choose(conf({1, 2, 3, 4, 5}, {6, 7, 8, 9}), fit_up_to(9)) == conf({1, 2, 3, 4, 5}, {6, 7}));
