@@ -2,6 +2,7 @@
 
 import base64
 import contextlib
+import datetime
 import os
 import pathlib
 import random
@@ -24,7 +25,7 @@ from remote import Driver, Remote, environment
 
 DAY = 24 * 3600
 CYCLE = 10  # The company's routine repeats after this many days.
-LICENCE_DAYS = 3000  # The TTL of the key that measures the age of the cluster.
+LICENCE_DAYS = 3000  # The delay of the entry, and the TTL of the key, that measure the age of the cluster.
 SERVERS, CRASHING_SERVER = ["a", "b", "c"], "c"
 NODES = [*SERVERS, "host", "managed"]
 RUNS_PER_DAY = {"report": 144, "backup": 6}  # `host` runs the reports, and the servers run the backups as commands.
@@ -132,6 +133,7 @@ class Company(cluster):
         (folder / "server.toml").write_text(CONFIGURATION)
         super().__init__(folder, SERVERS)
         self.clocks, self.day, self.cleanup, self.has_archive = Clocks(folder), 0, cleanup, has_archive
+        self.key_ages: dict[int, int] = {}  # For each day, this has the days that the TTLs of keys had counted by then.
         self.http = dict(zip(NODES, free_ports(len(NODES))))
         self.api = door(folder / "a/api.sock")
         self.pool = cleanup.enter_context(ThreadPoolExecutor())
@@ -145,6 +147,7 @@ class Company(cluster):
         self.all_ready(NODES)
         self.await_value(lambda: self.get("status")["voters"], len(NODES))
         self.must("a", "kv", "put", "licence", "valid", "--ttl", f"{LICENCE_DAYS}d")
+        self.must("a", "queue", "add", "renewals", "renew", "licence", "--delay", f"{LICENCE_DAYS}d")
         self.must("a", "queue", "set", "bills", "--result-ttl", "24h")
         if has_archive:
             self.fill_archive()
@@ -228,16 +231,18 @@ class Company(cluster):
         list(self.pool.map(action, self.applications))
 
     def pass_night(self) -> int:
-        """Pauses all processes for 24 hours, and returns the age of the cluster in days, as the TTL of a key shows it.
+        """Pauses all processes for 24 hours, and returns the age of the cluster in days, as the delay of an entry shows it.
 
         The pause ends all sessions and usually the leader's term, and the jobs then catch up on their runs. If a write was in flight, the
-        next leader may take the pause for a jump of the wall clock. Nothing then ages, and the night must be repeated.
+        next leader may take the pause for an outage. At most the keys then age, and the night must be repeated.
         """
         self.finish_work()
         self.clocks.advance(DAY)
         eventually(lambda: all(self.get("status", node)["ready"] for node in NODES), closely=True)
         [licence] = self.get("values", prefix="licence")["items"]
-        return int(LICENCE_DAYS - licence["ends_in_ms"] / 1000 / DAY)
+        self.key_ages[self.day] = round(LICENCE_DAYS - licence["ends_in_ms"] / 1000 / DAY)
+        [renewal] = self.get("entries/renewals", state="delayed")["items"]
+        return int(LICENCE_DAYS - (datetime.datetime.fromisoformat(renewal["due"]) - self.clocks.now()).total_seconds() / DAY)
 
     def live_a_day(self) -> None:
         evening, comparisons = self.clocks.now().isoformat(), self.comparisons()
@@ -277,7 +282,10 @@ class Company(cluster):
         now = self.clocks.now().isoformat()
         due = [job["id"] for job in self.get("jobs")["items"] if job["waiting"] or (job["next"] < now if job["next"] else not job["last_outcome"])]
         running = [job for job in RUNS_PER_DAY if not all(run["outcome"] for run in self.get(f"runs/{job}", limit=20)["items"])]
-        return due + running + [queue["name"] for queue in self.get("queues")["items"] if queue["length"] or queue["taken"]]
+        return due + running + [queue["name"] for queue in self.work_queues() if queue["length"] or queue["taken"]]
+
+    def work_queues(self) -> list[dict[str, Any]]:
+        return [queue for queue in self.get("queues")["items"] if queue["name"] != "renewals"]
 
     def deploy(self) -> None:
         """Moves the instances to today's node, and schedules a one-time job. Yesterday's node stops, or crashes once in a cycle."""

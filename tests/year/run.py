@@ -61,14 +61,15 @@ def check_retentions(company: Company) -> None:
         return list(range(company.day - days + 1, company.day + 1))
 
     members = [company.day - 3, company.day]  # The first of them crashed 48 hours ago.
-    company.await_value(lambda: retained(company), {"keys": last(3), "journal entries": last(2), "results": last(1), "jobs": last(7),
+    keys = [day for day, age in company.key_ages.items() if company.key_ages[company.day] - age < 3]
+    company.await_value(lambda: retained(company), {"keys": keys, "journal entries": last(2), "results": last(1), "jobs": last(7),
                                                     "members": members, "instances": last(1), "locks": last(1), "ephemeral keys": last(1)})
 
 
 def check_work(company: Company) -> None:
     """The company itself waits for each journal entry, each job's runs and each day's comparison."""
     days, metrics = company.day, company.metrics("a")
-    queues = {queue["name"]: (queue["totals"]["done"], queue["aside"], queue["totals"]["failed"] >= days) for queue in company.get("queues")["items"]}
+    queues = {queue["name"]: (queue["totals"]["done"], queue["aside"], queue["totals"]["failed"] >= days) for queue in company.work_queues()}
     clients = {application.name: (3 * days - days // CYCLE, days // CYCLE, True) for application in company.applications}
     equal(queues, {"bills": (ORDERS_PER_DAY * days, 0, True), **clients})
     succeeded, failed = (metrics[f"coterie_job_runs_{outcome}_total"] for outcome in ("succeeded", "failed"))
