@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/time_text.hpp"
+#include "kernel/leader/health_monitor.hpp"
 
 namespace coterie::engine {
 
@@ -21,10 +22,6 @@ bool only_copy::is_possible() const {
 
 // A member that is cut off from the log does not know that it lags, but it loses its session.
 bool only_copy::stores_log(node_id id, const std::map<node_id, observation>& laggards) const {
-  const auto impairs = [](const wire::condition& c) {
-    const auto rank = wire::rank_of_condition(c.code);
-    return rank < wire::condition_kinds.size() && wire::condition_kinds[rank].impairs_voter;
-  };
   const auto seen = laggards.find(id);
   return k_.members.lives(id) && k_.replica->machine().has_session(id) &&
          (seen == laggards.end() || !seen->second.has(symptom::lags_for_long)) &&

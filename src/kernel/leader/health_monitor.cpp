@@ -23,15 +23,17 @@ std::uint32_t in_us(duration d) {
 
 // ---- the table -----------------------------------------------------------------------------------------------------
 
-// A critical condition that only a newer version knows is assumed to impair its member.
+bool impairs(const wire::condition& c) {
+  const auto rank = wire::rank_of_condition(c.code);
+  const bool is_known = rank < wire::condition_kinds.size();
+  return is_known ? wire::condition_kinds[rank].impairs_voter : c.level == wire::severity::critical;
+}
+
 health_monitor::impairments health_monitor::impairments_in(const wire::conditions& conditions) {
   impairments found;
-  for (const auto& c : conditions) {
-    const auto rank = wire::rank_of_condition(c.code);
-    const bool is_known = rank < wire::condition_kinds.size();
-    if (is_known ? wire::condition_kinds[rank].impairs_voter : c.level == wire::severity::critical)
+  for (const auto& c : conditions)
+    if (impairs(c))
       for (const auto& name : c.subjects) found.try_emplace(name, c.summary);
-  }
   return found;
 }
 

@@ -12,6 +12,9 @@
 
 namespace coterie::engine {
 
+/// Returns true if the condition impairs its subjects. A critical one that only a newer version knows is assumed to.
+bool impairs(const wire::condition&);
+
 class health_monitor {
  public:
   explicit health_monitor(kernel& k) : k_(k) {}
