@@ -27,9 +27,12 @@ inline bool keeps_up(const member_row& m) {
 /// A nearly full disk does not count here, because it still works, and because disks often fill together.
 inline bool is_caught_up(const member_row& m) { return keeps_up(m) && !m.is_disk_failing; }
 
-/// The standby may receive a vote.
+/// Nothing lasting keeps the member from a vote. A follower knows this too, from gossip.
+inline bool is_candidate(const member_row& m) { return !m.is_non_voter && !m.is_disk_failing; }
+
+/// The standby may receive a vote now.
 inline bool may_vote(const member_row& m) {
-  return is_caught_up(m) && m.address == address_state::reached && !stops_or_has_stopped(m) && !m.is_non_voter;
+  return is_candidate(m) && keeps_up(m) && m.address == address_state::reached && !stops_or_has_stopped(m);
 }
 
 /// A demand for fresh evidence. A member that failed just before the probe began still seems to keep up, but it cannot

@@ -20,7 +20,7 @@ bool votes_can_move(const health_table& table) {
     if (!m.is_registered || !stays_beside_self(table, id)) continue;
     if (table.conf.is_voter(id))
       ++voters;
-    else if (m.has_session && !m.is_non_voter)
+    else if (is_candidate(m) && m.has_session)
       ++candidates;
   }
   const auto majority = table.conf.voters.size() / 2 + 1;
@@ -30,7 +30,7 @@ bool votes_can_move(const health_table& table) {
 bool may_find_successor(const health_table& table) {
   return std::ranges::any_of(table.members, [&](const auto& row) {
     const auto& m = row.second;
-    return m.is_registered && stays_beside_self(table, m.id) && !m.is_non_voter;
+    return m.is_registered && stays_beside_self(table, m.id) && is_candidate(m) && can_store(m);
   });
 }
 

@@ -107,16 +107,17 @@ TEST_CASE("a standby with a full disk does not take the vote") {
   w.run(2s);
   CHECK(!w.replaceable(w.voter).is);
   const auto voter = w.id(w.voter);
-  w.stop(w.voter);
+  w.call(w.voter, wire::stop_node{}, 20s);
+  CHECK(w.run_until([&] { return w.end_of(w.voter).has_value(); }, 2s));
   CHECK(w.conf(w.standby).voters == std::vector{voter});
 }
 
 TEST_CASE("a stop without a timeout ends although nobody takes the vote") {
   node_pair w;
-  w.tell(w.standby, engine::disk_space{true});
-  w.run(2s);
+  w.hold_disk(w.standby);
   w.call(w.voter, wire::stop_node{}, std::chrono::milliseconds::max());
-  CHECK(w.run_until([&] { return w.end_of(w.voter).has_value(); }, 31s));
+  CHECK(!w.run_until([&] { return w.end_of(w.voter).has_value(); }, 2s));
+  CHECK(w.run_until([&] { return w.end_of(w.voter).has_value(); }, 29s));
 }
 
 TEST_CASE("without the setting, the only voter keeps its vote") {

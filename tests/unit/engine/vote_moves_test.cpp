@@ -85,6 +85,25 @@ TEST_CASE("a stopping voter does not wait for a stalled standby that the quorum 
   CHECK(w.run_until([&] { return !w[leader].look().raft->conf().is_voter(w.id(stopping)); }, 1s));
 }
 
+TEST_CASE("a stopping voter does not wait for a standby whose disk is failing") {
+  active_nodes w(4, with_voters(3));
+  w.run(3s);
+  const auto leader = *w.leader();
+  const auto conf = w[leader].look().raft->conf();
+  std::size_t stopping = 0;
+  for (std::size_t i = 0; i < w.size(); ++i) {
+    if (conf.is_learner(w.id(i))) w.fail_probes(i, "Input/output error");
+    if (conf.is_voter(w.id(i)) && i != leader) stopping = i;
+  }
+  REQUIRE(w.run_until([&] {
+    const auto status = expect<wire::status_info>(w.ask(stopping, wire::get_status{}));
+    return std::ranges::any_of(status.conditions, [](const auto& c) { return c.is("disk_failing"); });
+  }));
+  w.call(stopping, wire::stop_node{}, 20s);
+  CHECK(w.run_until([&] { return w.end_of(stopping).has_value(); }, 2s));
+  CHECK(w[leader].look().raft->conf().voters == conf.voters);
+}
+
 TEST_CASE("a standby whose disk has just hung does not replace a voter that the quorum needs") {
   auto options = with_voters(3);
   options.voters.dead_grace = 2s;
