@@ -270,6 +270,7 @@ public final class Driver {
       case "watch_leader" -> keep(c.election(name).watch()
           .listen(leader -> emit(orNull(leader.map(Election.Leader::label)))));
       case "held" -> ((Hold) target).isValid();
+      case "valid_ms" -> ((Hold) target).validFor().toMillis();
 
       case "append" -> r.has("key") ? append(List.of(r.text("message"))).get(0)
           : c.journal(name).append("entry", r.text("message"));

@@ -352,6 +352,7 @@ const OPERATIONS = {
   holder_instances: async (c, r) => instancesOf((await c.locks.info(r.name)).holders),
   leader_instance: async (c, r) => (await c.election(r.name).leader()).instance,
   held: (hold) => hold.valid,
+  valid_ms: (hold) => Math.floor(hold.validForMs),
   await_ending: (hold) => aborted(hold.ending),
   await_lost: (hold) => aborted(hold.lost),
   release: (hold, r) => (r.strict ? hold.release() : hold[Symbol.asyncDispose]()),

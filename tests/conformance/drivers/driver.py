@@ -405,6 +405,7 @@ OPERATIONS = {
     "holder_instances": lambda c, r: [holder.instance for holder in c.lock_info(r.name).holders],
     "leader_instance": lambda c, r: c.leader(r.name).instance,
     "held": lambda hold, r: not hold.lost.is_set() and hold.valid_for > 0,
+    "valid_ms": lambda hold, r: int(hold.valid_for * 1000),
     "await_ending": lambda hold, r: hold.ending.wait(),
     "await_lost": lambda hold, r: hold.lost.wait(),
     "release": lambda hold, r: hold.release(),

@@ -5,7 +5,7 @@ import threading
 from expect import CLOSED, equal, fails
 from protocol.streams import READY
 from rules import rule
-from scripted_node import ADD, APPEND, EPOCH, GET, INVALIDATE, PUT, delivery, echo
+from scripted_node import ADD, APPEND, EPOCH, GET, INVALIDATE, PUT, ScriptedNode, delivery, echo
 from wire import FOREVER_MS, drop, hold, ok, problem, proxy, refuse, stream
 
 LOCK, FENCE = "POST locks", str(2**63 + 1)
@@ -54,6 +54,12 @@ def no_wait(node):
     node.on(LOCK, refuse("no_quorum", retry_after=3))
     with fails("no_quorum"):
         node.connect(sessions=False).lock(name="x", wait=0)
+
+
+@rule("Work without a session", "A hold reports the validity that is left from its latest line")
+def time_left(node: ScriptedNode) -> None:
+    node.on(LOCK, stream(held_line(valid_ms=300_000), valid_ms=300_000))
+    assert 200_000 < node.connect(sessions=False).lock(name="x").valid_ms() <= 300_000
 
 
 @rule("Work without a session", "Closing the client ends a wait for a lock")

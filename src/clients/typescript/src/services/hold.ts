@@ -56,6 +56,11 @@ export abstract class Hold implements Guard, AsyncDisposable {
     return !this.#lost.aborted && !this.#releasing;
   }
 
+  /** The milliseconds left on the lock's lease, or 0 if the lock was lost or released. */
+  get validForMs(): number {
+    return this.valid ? Math.max(this.leaseLeftMs(), 0) : 0;
+  }
+
   /**
    * Releases the lock and resolves once it is free. Throws a `CoterieError` with the code
    * `lock_lost` if it had already been lost. Any other error means that the node did not confirm
@@ -78,6 +83,9 @@ export abstract class Hold implements Guard, AsyncDisposable {
 
   /** @internal Reads the clock, and marks the lock as lost if its lease has expired. */
   protected abstract check(): void;
+
+  /** @internal */
+  protected abstract leaseLeftMs(): number;
 
   /** @internal Implements `release`, which calls it once. */
   protected abstract free(): Promise<void>;

@@ -109,6 +109,10 @@ class SessionHold extends Hold {
     this.#claim.session.isValid();
   }
 
+  protected override leaseLeftMs(): number {
+    return this.#claim.session.leftMs;
+  }
+
   protected override async free(): Promise<void> {
     try {
       if (this.loss) {

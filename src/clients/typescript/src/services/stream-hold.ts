@@ -49,6 +49,10 @@ export class StreamHold extends Hold {
     this.#validity.check();
   }
 
+  protected override leaseLeftMs(): number {
+    return this.#validity.leftMs;
+  }
+
   protected override async free(): Promise<void> {
     const { name, fence } = this;
     try {

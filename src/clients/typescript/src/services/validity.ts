@@ -22,6 +22,10 @@ export class Validity {
     this.#onEnd = onEnd;
   }
 
+  get leftMs(): number {
+    return this.#until === undefined ? 0 : this.#until - now();
+  }
+
   /** Calls `onEnd` when the time has run out, which a blocked event loop has not yet seen. */
   check(): void {
     if (this.#until === undefined || now() < this.#until) return;

@@ -158,6 +158,11 @@ export class Session {
     return Math.max(this.#writtenIndex, this.state.index);
   }
 
+  /** The time until the session lapses, unless it is renewed. */
+  get leftMs(): number {
+    return this.#validUntil - leaseTime();
+  }
+
   get isWriting(): boolean {
     return !this.#sequence.isIdle;
   }
@@ -365,7 +370,7 @@ export class Session {
   /** Timers do not count a suspend, so this reads the clock at least once per second. */
   #watchClock(): void {
     if (!this.isValid()) return;
-    const leftMs = Math.min(this.#validUntil - leaseTime(), this.#grant.ttlMs / 8, 1_000);
+    const leftMs = Math.min(this.leftMs, this.#grant.ttlMs / 8, 1_000);
     this.#clock = { dueAt: now() + leftMs, lateMs: this.#blockedMs() };
     this.#timer = later(leftMs, () => { this.#watchClock(); }).unref();
   }

@@ -1,5 +1,6 @@
 package coterie;
 
+import java.time.Duration;
 import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
@@ -48,6 +49,11 @@ public final class Hold implements AutoCloseable {
    */
   public boolean isValid() {
     return lease.isValid();
+  }
+
+  /** Returns the time left on the lock's lease, or zero if the lock was lost or released. */
+  public Duration validFor() {
+    return lease.left();
   }
 
   /**

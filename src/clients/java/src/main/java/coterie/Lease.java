@@ -3,6 +3,7 @@ package coterie;
 import coterie.internal.Loop;
 import coterie.internal.session.Session;
 import coterie.internal.transport.Transport;
+import java.time.Duration;
 import java.util.Optional;
 
 /** Counts the validity of a hold or of a piece of work down. Once lost, it is lost for good. */
@@ -50,6 +51,12 @@ final class Lease {
       lose();
     }
     return !over;
+  }
+
+  /** Returns the time until a hold's lease expires, or zero if it has ended. */
+  synchronized Duration left() {
+    long nanos = session == null ? until - System.nanoTime() : session.nanosLeft();
+    return isValid() ? Duration.ofNanos(Math.max(nanos, 0)) : Duration.ZERO;
   }
 
   /** On the loop. What an earlier line has promised stays. */

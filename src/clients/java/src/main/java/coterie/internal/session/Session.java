@@ -25,7 +25,7 @@ import java.util.function.Function;
 
 /**
  * One open client session: its validity, renewals, poll and latest state. See
- * docs/reference/session-protocol.md. Other threads may only call id(), isValid(),
+ * docs/reference/session-protocol.md. Other threads may only call id(), isValid(), nanosLeft(),
  * reachesQuorum() and sign().
  */
 public final class Session {
@@ -115,6 +115,11 @@ public final class Session {
   public synchronized boolean isValid() {
     valid = valid && validUntil - Clock.now() > 0;
     return valid;
+  }
+
+  /** Returns the time until the session lapses, unless it is renewed. */
+  public synchronized long nanosLeft() {
+    return validUntil - Clock.now();
   }
 
   /** Returns whether the session is valid and its latest contact has reached a quorum. */
@@ -232,7 +237,7 @@ public final class Session {
   // The loop's timers stand still during a suspend, so the clock is read at least every second.
   private void onExpiry() {
     if (checkValidity()) {
-      expiry.setIn(Math.min(validUntil - Clock.now(), TimeUnit.SECONDS.toNanos(1)));
+      expiry.setIn(Math.min(nanosLeft(), TimeUnit.SECONDS.toNanos(1)));
     }
   }
 
