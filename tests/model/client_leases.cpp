@@ -2,6 +2,7 @@
 //
 // Nodes keep nothing for a session, so a lagging node is any log index that the rules allow. A response is a function
 // of its index, and may arrive at any later time. Time may pass between any two steps, which covers a frozen client.
+// A renewal may have attempts at several addresses. The model follows the one whose response the client will use.
 // Clocks do not drift. Another owner may have the lock as soon as it is broken or the session has ended.
 #include <algorithm>
 
@@ -16,6 +17,7 @@ enum class Fault {
   new_leader_does_not_wait,
   joins_keepalive,
   counts_from_response,
+  counts_from_latest_attempt,
   clock_omits_suspend,
   revives,
   responds_before_applying,
@@ -154,6 +156,12 @@ struct Model : NamedSteps {
       t.offered = TTL;
       emit(t, step("the client sends a renewal, and gives up any earlier one"));
     }
+    if (State t = s; s.valid && s.renewal != idle) {
+      if (fault == Fault::counts_from_latest_attempt) t.offered = TTL;
+      emit(t, step("the client sends an attempt to another address"));
+      if (!s.revoked && !s.ended) t.timer = t.silence_countdown = TTL;
+      emit(t, step("an attempt at another address reaches the leader, but gets no response"));
+    }
     if (s.renewal != acknowledged || (!s.valid && fault != Fault::revives)) return;
     for (int index = fault == Fault::responds_before_applying ? OPENED : s.renewal_index; index <= s.commit; index++) {
       State t = s;
@@ -221,6 +229,7 @@ int main() {
       {"a new leader does not wait for one TTL", Fault::new_leader_does_not_wait},
       {"a renewal joins a keepalive in flight", Fault::joins_keepalive},
       {"validity counts from the response", Fault::counts_from_response},
+      {"validity counts from the latest attempt at any address", Fault::counts_from_latest_attempt},
       {"the client's clock omits suspend", Fault::clock_omits_suspend},
       {"a late response revives the session", Fault::revives},
       {"a node responds before it has applied the acknowledged index", Fault::responds_before_applying},

@@ -7,9 +7,9 @@ import time
 from expect import equal, equals, fails
 from remote import Driver
 from rules import rule
-from scripted_node import ACQUIRE, CLOSE, OPEN, POLL, PUT, RELEASE, RENEW
+from scripted_node import ACQUIRE, CLOSE, OPEN, POLL, PUT, RELEASE, RENEW, ScriptedNode
 from waiting import eventually
-from wire import FOREVER_MS, drop, hold, ok, proxy, refuse, when
+from wire import FOREVER_MS, drop, hold, ok, proxy, refuse, stall, when
 
 HELD = {1: "7"}  # The first request holds its lock, with the fencing token that a scripted node grants.
 
@@ -69,6 +69,46 @@ def renewed_state(node):
     node.set_state(10)
     held.await_lost()
     equal((held.held(), node.seen(CLOSE)), (False, []))
+
+
+@rule("Renew the session", "An address that never responds does not delay the retries of a renewal at the others")
+def silent_address(node: ScriptedNode) -> None:
+    silent, last = node.another(), node.another()
+    node.grant["ttl_ms"] = 600
+    silent.set_state(1)
+    last.set_state(1)
+    silent.on(RENEW, stall)
+    last.on(RENEW, refuse("no_quorum"))
+    node.on(RENEW, refuse("no_quorum"))
+    node.connect(silent, last).begin("put", key="k", value="")
+    stalled = silent.wait(RENEW)
+    for other in (node, last):
+        other.wait(RENEW, count=len(other.seen(RENEW)) + 3)
+    last.on(RENEW, last.renew)
+    silent.wait_closed(stalled)
+
+
+@rule("Renew the session", "Renewals use one address while it confirms them, and stay with the one that has ended a failover", timing=True)
+def one_address(node: ScriptedNode) -> None:
+    second, third = node.another(), node.another()
+    node.grant["ttl_ms"] = 1200
+    third.set_state(1)
+    second.on(RENEW, hold)
+    node.connect(second, third).put(key="k", value="")
+    node.wait(RENEW, count=2)
+    equal(second.seen(RENEW) + third.seen(RENEW), [])
+    node.on(RENEW, refuse("no_quorum"))
+    third.wait(RENEW, count=3)
+    equal(len(second.seen(RENEW)), 1)
+
+
+@rule("Renew the session", "A hold reports the time that is left on its lease")
+def time_left(node: ScriptedNode) -> None:
+    node.grant["valid_ms"] = 300_000
+    held = node.connect().lock(name="x")
+    assert 200_000 < held.valid_ms() <= 300_000
+    held.release()
+    equal(held.valid_ms(), 0)
 
 
 @rule("Locks and elections", "Only a state that is newer than the grant and all other states breaks a lock")

@@ -336,12 +336,12 @@ export class Session {
   }
 
   /** Makes one attempt to renew the session, and returns whether the responding node is active. */
-  async renew(endpoint?: Endpoint, streak?: FailureStreak): Promise<boolean> {
+  async renew(endpoint?: Endpoint, streak?: FailureStreak, signal?: Signal): Promise<boolean> {
     const sentAt = leaseTime();
     const body = toJson({ process: this.#process });
     const renewal = await this.call<State & { validMs: number }>(
       { method: "POST", path: "session/renew", body, hasOwnConnection: true, returns: ["validMs"] },
-      { endpoint, streak, ...HEARTBEAT },
+      { endpoint, streak, signal, ...HEARTBEAT },
     );
     this.#accept(renewal);
     if (!this.#isPolling) this.hasQuorum = renewal.nodeActive;
@@ -388,9 +388,9 @@ export class Session {
       `move long computations to a worker thread, or raise sessionTtlMs, which is ${ttlMs}`;
   }
 
-  #backOff(): Promise<void> {
+  #backOff(signal = this.ended): Promise<void> {
     const ms = Math.min(this.#grant.ttlMs / 40, 250) * (0.5 + Math.random() / 2);
-    return pause(ms, this.ended, { background: true });
+    return pause(ms, signal, { background: true });
   }
 
   async #keepRenewing(renewedAt: number): Promise<never> {
@@ -398,14 +398,46 @@ export class Session {
     for (;;) {
       const dueInMs = renewedAt + this.#grant.ttlMs / 3 - leaseTime();
       await pause(dueInMs, this.ended, { background: true });
-      const sentAt = leaseTime();
-      try {
-        await this.renew(undefined, streak);
-        renewedAt = sentAt;
-      } catch {
-        if (!this.#isPolling) this.hasQuorum = false;
-        await this.#backOff();
-      }
+      renewedAt = await this.#tryToRenew(undefined, streak, this.ended) ??
+        await this.#renewAnywhere(streak);
+    }
+  }
+
+  /** Returns the time at which a confirmed renewal was sent, or `undefined` after a backoff. */
+  async #tryToRenew(
+    endpoint: Endpoint | undefined,
+    streak: FailureStreak,
+    signal: Signal,
+  ): Promise<number | undefined> {
+    const sentAt = leaseTime();
+    try {
+      await this.renew(endpoint, streak, signal);
+      return sentAt;
+    } catch {
+      signal.throwIfAborted();
+      if (!this.#isPolling) this.hasQuorum = false;
+      await this.#backOff(signal);
+      return undefined;
+    }
+  }
+
+  /** Retries at each address independently, so that a silent node delays no other. */
+  async #renewAnywhere(streak: FailureStreak): Promise<number> {
+    const { endpoints, addresses } = this.transport;
+    const first = endpoints.indexOf(addresses.preferred);
+    const retries = new Scope(this.ended);
+    try {
+      return await Promise.race(endpoints.map(async (endpoint, index) => {
+        const rank = (index - first + endpoints.length) % endpoints.length;
+        await pause(rank * Math.min(this.#grant.ttlMs / 32, 250), retries, { background: true });
+        let sentAt: number | undefined;
+        while (sentAt === undefined) sentAt = await this.#tryToRenew(endpoint, streak, retries);
+        addresses.prefer(endpoint);
+        return sentAt;
+      }));
+    } finally {
+      retries.abort();
+      retries.leave();
     }
   }
 

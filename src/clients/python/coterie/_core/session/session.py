@@ -217,21 +217,47 @@ class Session:
             await self._renewal_bell.until(lambda: self._is_renewal_requested,
                                            self._renewed + self._renewal_period - lease_clock())
             self._is_renewal_requested = False
-            await self._insist(self.renew_at)
+            node, tries = self.transport.node, Tries(self.transport, math.inf, urgent=True)
+            self.check_valid()
+            try:
+                await self.renew_at(node)
+                continue
+            except Error as error:
+                await self._back_off(node, error, tries)
+            await self._renew_anywhere(tries)
 
-    async def _insist(self, attempt: Callable[[Node], Awaitable[T]],
-                      tries: Tries | None = None) -> T:
+    async def _renew_anywhere(self, tries: Tries) -> None:
+        """Retries at each address independently, so that a silent node delays no other."""
+        async def retry_at(node: Node, delay: float) -> None:
+            await asyncio.sleep(delay)
+            await self._insist(self.renew_at, tries, node)
+            self.transport.node = node
+
+        retries = [self.runtime.spawn(retry_at(node, rank * self.transport.attempt_time / 8))
+                   for rank, node in enumerate(self.transport.rotation())]
+        try:
+            for retry in (await asyncio.wait(retries, return_when=asyncio.FIRST_COMPLETED))[0]:
+                retry.result()
+        finally:
+            for retry in retries:
+                retry.cancel()
+
+    async def _insist(self, attempt: Callable[[Node], Awaitable[T]], tries: Tries | None = None,
+                      only_at: Node | None = None) -> T:
         """Retries a request that is no write, by default for as long as the session is valid."""
         tries = tries or Tries(self.transport, math.inf, urgent=True)
         while True:
             self.check_valid()
-            node = self.transport.node
+            node = only_at or self.transport.node
             try:
                 return await attempt(node)
-            except (BadArgument, NotAllowed):
-                raise
             except Error as error:
-                await tries.after(node, error if passes(error) else Unavailable(str(error)))
+                await self._back_off(node, error, tries)
+
+    async def _back_off(self, node: Node, error: Error, tries: Tries) -> None:
+        if isinstance(error, (BadArgument, NotAllowed)):
+            raise error
+        await tries.after(node, error if passes(error) else Unavailable(str(error)))
 
     def signed(self, request: Request, write: Write | None = None) -> Request:
         """Returns the request with the session's headers. This method is thread-safe."""

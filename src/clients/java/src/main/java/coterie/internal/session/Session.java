@@ -13,6 +13,7 @@ import coterie.internal.transport.Response;
 import coterie.internal.transport.Retrier;
 import coterie.internal.transport.Transport;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashSet;
@@ -42,6 +43,8 @@ public final class Session {
   private final long ttl;
   private final WriteWindow window;
   private final Renewal renewal;
+  /** After the renewal has failed, each address has its own, so that a silent one delays none. */
+  private final List<Renewal> retries = new ArrayList<>();
   private final Poll poll;
   private final Loop.Timer expiry;
   private final Set<Participant> participants = new LinkedHashSet<>();
@@ -49,6 +52,8 @@ public final class Session {
   private State state;
   private long highestIndex;
   private Failure ended;
+  private Problem renewalError;
+  private boolean isRenewing;
   private boolean hasLapsed;
   private long validUntil;
   private boolean valid = true;
@@ -98,7 +103,7 @@ public final class Session {
     hasQuorum = opened.flag("node_active");
     state = new State(0, Map.of(), Set.of(), Set.of(), opened.flag("active"), hasQuorum);
     highestIndex = id;
-    renewal = new Renewal(transport);
+    renewal = new Renewal(transport, null);
     poll = new Poll(transport);
     expiry = transport.loop().timer(this::onExpiry);
     validUntil = sentAt + TimeUnit.MILLISECONDS.toNanos(opened.number("valid_ms"));
@@ -204,7 +209,7 @@ public final class Session {
   boolean checkValidity() {
     if (ended == null && !isValid()) {
       lapse(new Problem("session_ended",
-          "the client's session expired because it was not renewed in time", renewal.error));
+          "the client's session expired because it was not renewed in time", renewalError));
     }
     return ended == null;
   }
@@ -216,6 +221,7 @@ public final class Session {
     ended = Failure.safe(why);
     expiry.cancel();
     renewal.cancel();
+    cancelRetries();
     poll.cancel();
     List.copyOf(participants).forEach(participant -> participant.onEnded(why));
     participants.clear();
@@ -264,17 +270,28 @@ public final class Session {
     return ended != null;
   }
 
+  private void startRetries(Address first, long backoff) {
+    var node = first;
+    for (int rank = 0; rank < transport.nodes().size(); rank++, node = transport.after(node)) {
+      retries.add(new Renewal(transport, node));
+      retries.get(rank).startIn(backoff + rank * transport.options().attemptTimeout() / 8);
+    }
+  }
+
+  private void cancelRetries() {
+    retries.forEach(Renewal::cancel);
+    retries.clear();
+  }
+
   private final class Renewal extends Retrier {
     private long sentAt;
-    private Problem error;
-    private boolean isUnderWay;
 
-    Renewal(Transport transport) {
-      super(transport);
+    Renewal(Transport transport, Address only) {
+      super(transport, only);
     }
 
     void startNow() {
-      if (!isUnderWay) {
+      if (!isRenewing) {
         startIn(0);
       }
     }
@@ -282,7 +299,7 @@ public final class Session {
     @Override
     protected void attempt() {
       if (checkValidity()) {
-        isUnderWay = true;
+        isRenewing = true;
         sentAt = Clock.now();
         send(renewRequest(), transport.options().attemptTimeout());
       }
@@ -293,10 +310,14 @@ public final class Session {
       var body = response.json();
       if (checkValidity()) {
         var node = attempts().node();
-        error = null;
-        isUnderWay = false;
+        if (only != null) {
+          cancelRetries();
+          transport.prefer(node);
+        }
+        renewalError = null;
+        isRenewing = false;
         hasQuorum = poll.running ? hasQuorum : body.flag("node_active");
-        startIn(sentAt + ttl / 3 - Clock.now());
+        renewal.startIn(sentAt + ttl / 3 - Clock.now());
         // The extension must not apply to a lock that this state revokes.
         apply(body, node);
         extend(sentAt + TimeUnit.MILLISECONDS.toNanos(body.number("valid_ms")));
@@ -305,10 +326,18 @@ public final class Session {
 
     @Override
     protected void onError(Failure failure) {
-      error = failure.error();
+      renewalError = failure.error();
       hasQuorum = poll.running && hasQuorum;
-      if (!lapsesAfter(failure)) {
-        retry(failure, "the client cannot renew the session");
+      if (lapsesAfter(failure)) {
+        return;
+      }
+      long backoff = retry(failure, "the client cannot renew the session");
+      if (only == null) {
+        cancel();
+        startRetries(attempts().node(), backoff);
+      } else if (!failure.is("limit")) {
+        // Behind a load balancer, only a new connection can reach another node.
+        transport.dropConnections(only);
       }
     }
   }

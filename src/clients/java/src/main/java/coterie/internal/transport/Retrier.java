@@ -5,14 +5,21 @@ import coterie.internal.Loop;
 /** Sends a request of the session protocol to one node after another. It runs on the loop. */
 public abstract class Retrier implements Receiver {
   protected final Transport transport;
+  /** No other node is asked, unless this is null. */
+  protected final Address only;
   private final Loop.Timer timer;
   private Attempts attempts;
   private Attempt attempt;
 
   protected Retrier(Transport transport) {
+    this(transport, null);
+  }
+
+  protected Retrier(Transport transport, Address only) {
     this.transport = transport;
+    this.only = only;
     timer = transport.loop().timer(this::attempt);
-    attempts = new Attempts(transport, null);
+    attempts = new Attempts(transport, only);
   }
 
   /** Makes the next attempt by calling send(). */
@@ -37,7 +44,7 @@ public abstract class Retrier implements Receiver {
 
   /** Starts over at the preferred node after this many nanoseconds. */
   public final void startIn(long nanos) {
-    attempts = new Attempts(transport, null);
+    attempts = new Attempts(transport, only);
     timer.setIn(nanos);
   }
 
