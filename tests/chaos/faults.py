@@ -45,6 +45,20 @@ def draw(seed, seconds, count, kinds=None):
     return sorted(faults, key=lambda f: f["at"])
 
 
+def draw_serial(seed: int, seconds: float, kinds: set[str]) -> list[dict]:
+    """Draws faults that hit one node at a time: the leader, or the node to which the previous victim's clients have moved."""
+    r, faults, at = random.Random(f"{seed}/serial"), [], 0.0
+    while True:
+        rest, lasts = round(r.uniform(1, 6), 2), round(r.uniform(2, 12), 2)
+        if at + rest + lasts > seconds:
+            return faults
+        faults.append({"at": round(at + rest, 2), "kind": r.choice(sorted(kinds)), "for": lasts, "nodes": [r.choice(["leader", "leader", "next"]), 0],
+                       "many": 1, "rest": rest})
+        if faults[-1]["kind"] in ("mute", "deaf"):
+            faults[-1]["clients"] = r.random() < 0.5
+        at += rest + lasts
+
+
 def parameters(kind, r, count):
     nodes = list(range(count))
     r.shuffle(nodes)
@@ -89,6 +103,7 @@ class player:
         self.todo, self.order, self.began = [], itertools.count(), time.monotonic()
         self.counts, self.skipped = {}, {}
         self.restarted = {}  # what to do when a node is started
+        self.spans = []  # Each fault that has begun, with its times in nanoseconds.
         for f in faults:
             self.later(f["at"], lambda f=f: self.begin(f))
 
@@ -113,6 +128,9 @@ class player:
         if kind in self.rack.cannot:
             self.skipped[kind] = self.skipped.get(kind, 0) + 1
             return
+        # On a busy machine, a fault can begin late. One with `rest` still waits for this many seconds after the previous one.
+        if "rest" in fault and self.spans and (early := (self.spans[-1]["to"] - time.monotonic_ns()) / 1e9 + fault["rest"]) > 0:
+            return self.after(early, lambda: self.begin(fault))
         names = self.choose(fault)
         if not names:
             self.skipped[kind] = self.skipped.get(kind, 0) + 1
@@ -123,14 +141,18 @@ class player:
         more = {k: v for k, v in fault.items() if k not in ("at", "kind", "for", "nodes", "many")}
         self.say(f"{kind} {' '.join(names)} for {fault['for']} s {more or ''}".rstrip())
         self.counts[kind] = self.counts.get(kind, 0) + 1
+        began = time.monotonic_ns()
         getattr(self, "do_" + kind)(names, fault)
+        span = {"kind": kind, "nodes": names, "from": began, "to": time.monotonic_ns() + int(fault["for"] * 1e9)}
+        self.spans.append(span)
+        self.after(fault["for"], lambda: span.update(to=time.monotonic_ns()))
 
     def choose(self, fault):
         """The nodes that it happens to. No fault of a process or a disk begins on a node that is down, and those of one node leave a
         majority running, except where all are meant."""
         names = []
         for n in fault["nodes"]:
-            n = self.rack.leader_name() if n == "leader" else self.rack.names[n]
+            n = self.rack.leader_name() if n == "leader" else self.after_last_victim() if n == "next" else self.rack.names[n]
             if n and n not in names:
                 names.append(n)
         kind, many = fault["kind"], fault["many"]
@@ -140,6 +162,10 @@ class player:
         if kind in CRASHED | {"stop", "terminate"}:
             many = min(many, len(self.rack.names) // 2 - sum(s != "up" for s in self.rack.state.values()))
         return names[:max(many, 0)]
+
+    def after_last_victim(self) -> str | None:
+        names = self.rack.names
+        return names[(names.index(self.spans[-1]["nodes"][0]) + 1) % len(names)] if self.spans else None
 
     def heal(self):
         """Nothing begins any more, and what was begun ends."""
@@ -239,6 +265,21 @@ class player:
         if not fault["to_all"]:
             rest = rest[:2]
         self.do_cut({(one, n) if fault["outbound"] else (n, one) for n in rest}, fault)
+
+    def others(self, name: str, with_clients: bool) -> list[str]:
+        return [n for n in (self.rack.network.names if with_clients else self.rack.names) if n != name]
+
+    def do_mute(self, names: list[str], fault: dict) -> None:
+        """The node receives but cannot send. Unless the fault includes the clients, it still accepts their requests."""
+        self.do_cut({(names[0], n) for n in self.others(names[0], fault["clients"])}, fault)
+
+    def do_deaf(self, names: list[str], fault: dict) -> None:
+        self.do_cut({(n, names[0]) for n in self.others(names[0], fault["clients"])}, fault)
+
+    def do_off(self, names: list[str], fault: dict) -> None:
+        """Unlike with `power`, the machine stays off, so no connection is closed or refused."""
+        self.do_cut({pair for n in self.others(names[0], True) for pair in ((n, names[0]), (names[0], n))}, fault)
+        self.do_power(names, fault)
 
     def do_bridge(self, names, fault):
         """Two groups that see each other only through one node between them."""

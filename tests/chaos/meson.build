@@ -2,6 +2,7 @@
 # rack.py --minutes 30, membership_hour.py, sites/run.py). Exit 77 means skipped (the last line says why).
 test('chaos_checks', files('checks_test.py'), suite: 'chaos')
 test('chaos_service_checks', files('service_checks_test.py'), suite: 'chaos')
+test('chaos_renewal_gaps', files('renewal_gaps_test.py'), suite: 'chaos')
 
 if is_variable('coterie_command')
   chaos_client = executable('chaos_client', 'client.cpp', 'session.cpp', '../../tools/coterie/connection/client.cpp',
@@ -56,8 +57,10 @@ if is_variable('coterie_command')
     override_options: hardly_run)
   test('chaos_rack', files('rack.py'), suite: 'chaos', env: chaos_env + {'SERVICE_HOST': service_host.full_path()},
     depends: chaos_needs + service_host, is_parallel: false, priority: -1, timeout: 400)
-  test('long_rack', files('rack.py'), args: ['--minutes', '10'], suite: 'long', env: chaos_env + {'SERVICE_HOST': service_host.full_path()},
+  test('long_rack', files('rack.py'), args: ['--minutes', '10', '--clients'], suite: 'long', env: chaos_env + {'SERVICE_HOST': service_host.full_path()},
     depends: chaos_needs + service_host, is_parallel: false, timeout: 1800)
+  test('long_rack_serial', files('rack.py'), args: ['--minutes', '5', '--serial', '--nodes', '3', '--ttl', '15', '--slow-disks', '300'], suite: 'long',
+    env: chaos_env + {'SERVICE_HOST': service_host.full_path()}, depends: chaos_needs + service_host, is_parallel: false, timeout: 1800)
 endif
 
 # Many hosts, each in a namespace of its own (by hand: crowd.py, with 20 and with 200, beside Serf).

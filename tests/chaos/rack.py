@@ -4,7 +4,10 @@ and disks that fail; then everything heals, and what was promised is checked on 
 
 usage: COTERIE=path/to/coterie CHAOS_CLIENT=path CHAOS_SHIM=path SERVICE_HOST=path rack.py
          [--seconds S | --minutes M] [--seed N] [--schedule FILE] [--only KIND,...] [--without KIND,...]
-         [--nodes N] [--pace F] [--ttl S] [--keep DIR]
+         [--nodes N] [--pace F] [--ttl S] [--keep DIR] [--clients] [--serial] [--slow-disks MS]
+--clients adds Python, TypeScript and Java clients, and reports their longest times between confirmed renewals (renewal_gaps.py).
+--serial implies it, and draws only faults of one node at a time, under which no client may lose its session.
+--slow-disks delays every sync during those faults, which lengthens the elections as an overloaded machine does.
 CHECK_HISTORY, when given, is a program that judges the histories of locks and journals too (--model lock|journal FILE).
 Needs root, iproute2 and iptables; without them it exits with 77 and says what is missing.
 """
@@ -26,6 +29,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "integratio
 import checks
 import faults
 import network
+import renewal_gaps  # noqa: E402
 import service_checks  # noqa: E402
 import shim
 from guard import guard
@@ -33,7 +37,8 @@ from harness import check_eventually, default_cluster  # noqa: E402
 from nodes import COTERIE, check, finish, results, skip  # noqa: E402
 
 HERE = pathlib.Path(__file__).resolve().parent
-PORT = 7400
+PORT, API_PORT = 7400, 7420
+CLIENTS = "z"  # This is the namespace of the client libraries.
 LOCKS, JOBS = ("stock", "index", "mail", "bill", "ship"), ("tick", "all", "slow", "churn")
 
 
@@ -99,7 +104,7 @@ class rack(loaded):
     """Each node under the shim. state: up, stopped (SIGSTOP), ending (SIGTERM), failing (its disk), down."""
 
     def __init__(self, folder, names, options):
-        super().__init__(folder, names, options, network.network(names))
+        super().__init__(folder, names, options, network.network(names + CLIENTS * options.clients))
         self.new = set()  # nodes whose identity the others may not know yet
         self.stopped, self.asked, self.cannot = set(), [], {}
         self.services = {}  # the embedded application and the HTTP workload
@@ -118,10 +123,29 @@ class rack(loaded):
         o, first = self.options, self.names[0]
         host = [*network.inside(first), o.host, self.folder / "host", f"{self.network.addresses[first]}:{PORT + 1}", o.ttl, *self.seeds.split(",")]
         http = ["setpriv", "--pdeathsig", "KILL", "--", sys.executable, HERE / "service_load.py", self.folder, "".join(self.names), o.seed, o.pace]
-        for name, words in {"host": host, "http": http}.items():
-            with open(self.folder / f"{name}.services.jsonl", "wb") as notes, open(self.folder / f"{name}.log", "wb") as log:
-                self.services[name] = subprocess.Popen(list(map(str, words)), stdin=subprocess.PIPE, stdout=notes, stderr=log)
+        self.start_service("host", host)
+        self.start_service("http", http)
         self.member_count += 1
+
+    def start_service(self, name: str, words: list[object]) -> None:
+        with open(self.folder / f"{name}.services.jsonl", "wb") as notes, open(self.folder / f"{name}.log", "wb") as log:
+            self.services[name] = subprocess.Popen(list(map(str, words)), stdin=subprocess.PIPE, stdout=notes, stderr=log)
+
+    def start_libraries(self) -> None:
+        """Returns once the client libraries have been built, and each client holds its lock."""
+        def has_begun() -> bool:
+            return self.services["sessions"].poll() is not None or bool(checks.named(read_lines(self.folder, "sessions.services.jsonl"), "holding"))
+
+        addresses = [f"{n}=http://{self.network.addresses[n]}:{API_PORT}" for n in self.names]
+        self.start_service("sessions", ["setpriv", "--pdeathsig", "KILL", "--", sys.executable, HERE / "session_load.py", self.folder,
+                                        network.space(CLIENTS), *addresses])
+        check_eventually("the client libraries start", has_begun, within=600)
+
+    def slow_down_disks(self) -> None:
+        """The embedded application seldom gets a lock with slow disks, so it must have had one before."""
+        check_eventually("the embedded application gets a lock", lambda: checks.named(read_lines(self.folder, "host.services.jsonl"), "hold"))
+        for n in self.names:
+            self.shims[n].set(sync_stall_ms=self.options.slow_disks)
 
     def flood(self, name, kind, seconds, judge):
         self.in_background([sys.executable, HERE / "floods.py", self.folder / name / "api.sock", kind, str(seconds)], judge)
@@ -136,6 +160,8 @@ class rack(loaded):
     def start(self, name, *more):
         words = [COTERIE, "run", "--name", name, "--bind", f"{self.network.addresses[name]}:{PORT}", "--insecure",
                  "--seeds", self.seeds, "--data", str(self.folder / name), "--config", str(self.folder / f"{name}.toml"), *more]
+        if self.options.clients:
+            words += ["--api", f"{self.network.addresses[name]}:{API_PORT}"]
         # Only the node itself is under the shim, not what brings it there.
         preload = [f"{k}={v}" for k, v in self.shims[name].environment(self.options.shim, self.folder / name).items()]
         with open(self.folder / f"{name}.log", "ab") as log:
@@ -293,6 +319,14 @@ def judge_services(r):
     print("notes of the services:", ", ".join(f"{len(same)} {what}" for (what,), same in checks.by(notes, "what").items()))
 
 
+def judge_sessions(r: rack, player: faults.player) -> None:
+    notes = list(read_lines(r.folder, "*.services.jsonl"))
+    for missing in checks.named(notes, "missing"):
+        skip(f"the {missing['language']} client keeps its sessions", "a tool that builds it is missing")
+    print(*renewal_gaps.report(notes, player.spans, int(player.began * 1e9)), sep="\n")
+    check_none("a client keeps its session while only one node at a time fails", list(renewal_gaps.avoidable_losses(notes, player.spans)))
+
+
 def check_none(what, wrong):
     check(what, not wrong, f"{len(wrong)} times, the first {wrong[0]}"[:1500] if wrong else "")
 
@@ -389,8 +423,14 @@ def parse():
     p.add_argument("--pace", type=float)
     p.add_argument("--ttl", type=int, default=3)
     p.add_argument("--keep", type=pathlib.Path)
+    p.add_argument("--clients", action="store_true")
+    p.add_argument("--serial", action="store_true")
+    p.add_argument("--slow-disks", type=int, default=0)
     o = p.parse_args()
-    kinds = {k for _, choices in faults.LANES.values() for k in choices}
+    if o.slow_disks and not o.serial:
+        p.error("--slow-disks needs --serial, because other faults change the speed of the disks")
+    o.clients |= o.serial
+    kinds = set(renewal_gaps.SERIAL) if o.serial else {k for _, choices in faults.LANES.values() for k in choices}
     if unknown := ((o.only or set()) | o.without) - kinds:
         p.error(f"no fault is called {', '.join(sorted(unknown))}: there are {', '.join(sorted(kinds))}")
     o.kinds = (o.only or kinds) - o.without
@@ -401,18 +441,27 @@ def parse():
     return o
 
 
+def schedule(o: argparse.Namespace) -> list[dict]:
+    if o.schedule:
+        return [json.loads(x) for x in o.schedule.read_text().splitlines()]
+    return faults.draw_serial(o.seed, o.seconds, o.kinds) if o.serial else faults.draw(o.seed, o.seconds, o.nodes, o.kinds)
+
+
 def run(r, o):
     """Healthy, then faults, then healed: the load goes on through all of it."""
     if not form(r):
         return
+    if o.clients:
+        r.start_libraries()
     r.load()
     quiet = [[time.monotonic_ns(), 0]]
     time.sleep(3)
     quiet[0][1] = time.monotonic_ns()
-    drawn = [json.loads(x) for x in o.schedule.read_text().splitlines()] if o.schedule else faults.draw(o.seed, o.seconds, len(r.names), o.kinds)
+    if o.slow_disks:
+        r.slow_down_disks()
     report = once()
     with open(r.folder / "schedule.jsonl", "w") as trail:
-        player = faults.player(r, drawn, trail, report)
+        player = faults.player(r, schedule(o), trail, report)
         while player.now() < o.seconds + 0.5 and results["failed"] < 20:
             player.turn()
             r.turn()
@@ -435,6 +484,8 @@ def run(r, o):
     status, *printed = r.run(r.names[0], "cluster", "verify")
     check("all replicas are equal", status == 0, printed)
     judge_services(r)
+    if o.clients:
+        judge_sessions(r, player)
     drain(r)
     runs, until = works(r)
     stop_all(r)
