@@ -1,5 +1,5 @@
-// Who uses the grants that this node has, for other nodes and for lists: a client that keeps one is asked itself.
-// Decides nothing.
+// Answers other components' and nodes' questions about who uses this node's grants (lock_inquiries asks them). A client
+// that caches a grant is asked in turn. If it does not report in time, its grant counts as in use.
 #pragma once
 
 #include <cstdint>
@@ -8,10 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "kernel/context.hpp"
-#include "services/locks/lock_callers.hpp"
-#include "services/locks/lock_grants.hpp"
-#include "services/locks/lock_lines.hpp"
+#include "services/locks/exclusive_locks.hpp"
 
 namespace coterie::engine {
 
@@ -22,35 +19,34 @@ class lock_uses {
     wire::lock_reply what;
   };
 
-  lock_uses(context& c, lock_lines& l, lock_callers& m, lock_grants& g) : ctx_(c), lines_(l), callers_(m), grants_(g) {}
+  lock_uses(context& c, exclusive_locks& locks) : ctx_(c), locks_(locks) {}
 
+  /// A question with `last` also retires the grants, so that the reply names their last holders.
   void on_question(node_id from, const wire::lock_question&);
-  /// A client that keeps a grant says who uses it.
-  void on_told(const wire::lock_use&);
-  /// Answers to questions that are complete.
+  /// Handles the report of a client that caches a grant.
+  void on_report(const wire::lock_use&);
   std::vector<reply> take_replies() { return std::exchange(replies_, {}); }
   void tick();
   instant next_wake() const { return questions_.empty() ? never : questions_.front().until; }
 
  private:
+  struct awaited_report {
+    std::string name;
+    std::uint32_t number;  // A report with a lower number answers an earlier question.
+  };
   struct question {
     node_id from;
-    wire::lock_reply so_far;
-    struct ask {
-      std::string name;
-      std::uint64_t number;  // from lock_callers::ask: an earlier answer is not one to this question
-    };
-    std::map<call_id, ask> missing;  // clients that keep a grant
+    wire::lock_reply reply;
+    std::map<call_id, awaited_report> missing;
     instant until;
-    bool last = false;  // as of wire::lock_question
+    bool retires;
   };
-  void look(question&, lock_lines::iterator);
-  void answer(std::size_t);
+  const lock_queue* find(const std::string& name, grant_id) const;
+  wire::lock_use describe(const std::string& name, const lock_queue&, bool retires) const;
+  void finish(std::size_t index);
 
   context& ctx_;
-  lock_lines& lines_;
-  lock_callers& callers_;
-  lock_grants& grants_;
+  exclusive_locks& locks_;
   std::vector<question> questions_;  // the oldest first
   std::vector<reply> replies_;
 };

@@ -17,7 +17,7 @@ void lock_service::on_call(const admitted_call& c, wire::request& r) {
                    });
                  });
                },
-               [&](const wire::tell_lock& x) { calls.on_told(c.id, x); },
+               [&](const wire::tell_lock& x) { calls.on_report(c.id, x); },
                [&](const wire::list_locks& x) {
                  k.serve(c, x.stale, [this, x](const ready_read& read) {
                    lists.begin(read.id, x, read.as_of, k.replica->machine());
@@ -29,7 +29,7 @@ void lock_service::on_call(const admitted_call& c, wire::request& r) {
 void lock_service::on_peer(node_id from, wire::peer_message& message) {
   visit_in(messages(), message,
            overloaded{
-               [&](wire::lock_question& m) { calls.on_question(from, std::move(m)); },
+               [&](wire::lock_question& m) { calls.on_question(from, m); },
                [&](wire::lock_reply& m) { inquiries.on_reply(std::move(m)); },
            });
 }
@@ -82,7 +82,7 @@ bool lock_service::settle() {
   bool busy = false;
   for (auto& q : inquiries.take_own()) {
     busy = true;
-    calls.on_question(k.ctx.self, std::move(q));
+    calls.on_question(k.ctx.self, q);
   }
   for (auto& r : calls.take_replies()) {
     busy = true;

@@ -29,7 +29,7 @@ struct lock_service final : service {
 
   kernel& k;
   lock_inquiries inquiries{k.ctx, k.links, k.distances};
-  lock_calls calls{k.ctx, k.outbox, k.session, inquiries, k.replica};
+  lock_calls calls{k, inquiries};
   lock_guards guards{k.ctx, inquiries, k.links, k.replica};
   lock_lists lists{k.ctx, inquiries, k.names};
   fenced_calls fenced{k, guards};
