@@ -39,4 +39,6 @@ engine::view engine::look() const {
 
 wall_time engine::key_time() const { return node_->replica ? node_->replica->key_time() : wall_time(); }
 
+std::string_view engine::violation() const { return node_->locks.calls.violation(); }
+
 }  // namespace coterie::engine

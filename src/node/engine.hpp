@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 #include <span>
+#include <string_view>
 #include <vector>
 
 #include "kernel/current_work.hpp"
@@ -50,6 +51,9 @@ class engine {
   view look() const;
   /// As replica::key_time(); zero before the cluster is formed.
   wall_time key_time() const;
+  /// Describes a violated invariant of the node's components, or returns an empty string. The node never calls this:
+  /// the simulator does, after each turn.
+  std::string_view violation() const;
 
  private:
   std::unique_ptr<node> node_;

@@ -530,6 +530,8 @@ void world::step(std::size_t i, std::span<engine::event> turn) {
     turn = with_probe;
   }
   n.engine->step(turn, clocks(i), out);
+  if (const auto broken = n.engine->violation(); !broken.empty())
+    watch.violation(n.name + " violates an invariant: " + std::string(broken));
   const bool sent = std::ranges::any_of(out, leaves_the_process);
   perform(i, out);
   if (!n.engine) return;
