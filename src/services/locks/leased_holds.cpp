@@ -136,9 +136,9 @@ bool leased_holds::on_timer(call_id id) {
   auto& h = it->second;
   if (h.state == hold_state::disconnected) {
     common_.abandoned.push_back({h.name, h.label, common_.evicts});
-    if (const auto end = (is_shared_ ? h.deadline : k_.ctx.now.steady) + h.delay; end > k_.ctx.now.steady) {
+    if (h.delay > 0ms) {
       enter(h, hold_state::delayed);
-      timers_.set(id, h.timer, end);
+      timers_.set(id, h.timer, k_.ctx.now.steady + h.delay);
       return true;
     }
   }

@@ -421,3 +421,18 @@ TEST_CASE("a grant that never reached its client is released at once, without a 
   w.run(100ms);
   CHECK(w.fence(next) > w.fence(unseen));
 }
+
+TEST_CASE("a lock delay starts when the node notices that the deadline has passed") {
+  lock_world w(1);
+  const auto held = w.hold_with_delay(0, GENERATE(false, true));
+  const auto deadline = w[0].look().validity.steady;
+  w.cancel(0, held);
+  const auto next = w.wait(0);
+  w.run(deadline - w.now().steady - 100ms);
+  const auto session = w[0].look().session;
+  w.pass(1s);
+  w.run(19'900ms);
+  REQUIRE(w[0].look().session == session);
+  CHECK(!w.granted(next));
+  CHECK(w.run_until([&] { return w.granted(next); }, 1s));
+}
