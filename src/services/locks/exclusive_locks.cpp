@@ -420,7 +420,6 @@ void exclusive_locks::on_lapsed() {
   holds_.on_lapsed();
   awaiting_renewal_.clear();
   for (auto it = locks_.begin(); it != locks_.end();) {
-    it->second.idle_check = never;  // The timer stays in the queue, and is ignored.
     drop_grant(it);
     it->second.queue.forget_queued_requests();
     advance(it++);

@@ -170,7 +170,6 @@ void leased_holds::on_renewed() {
 void leased_holds::on_lapsed() {
   for (auto next = holds_.begin(); next != holds_.end();) {
     const auto it = next++;
-    it->second.timer = never;  // The timer stays in the queue, and is ignored.
     if (it->second.state == hold_state::held)
       enter(it->second, hold_state::expired);
     else if (it->second.state != hold_state::expired)

@@ -95,7 +95,6 @@ class leased_holds {
   std::optional<call_id> first_from(call_id) const;
   void renew(call_id id) { renew(holds_.find(id)); }
   void evict(call_id id) { evict(holds_.find(id)); }
-  void expire(call_id id) { lose(holds_.find(id), "was lost: the session could not be renewed in time"); }
 
   /// Returns null if the call has no hold, or an expired one. size() does not count those either.
   const leased_hold* find(call_id) const;

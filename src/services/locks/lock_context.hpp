@@ -36,7 +36,8 @@ struct lock_context {
       seq = k.outbox.seq_of(in_flight);  // This is zero if the request was never sent.
       k.outbox.abandon(in_flight);
     }
-    if (seq) k.outbox.submit_quietly(machine::lock_cancel{name, seq});
+    // The next session numbers its requests again.
+    if (seq && k.session.epoch()) k.outbox.submit_quietly(machine::lock_cancel{name, seq});
   }
   /// Returns the error for a waiter on a closed node.
   failure refusal() const { return {closed->code, closed->message + ": use another node"}; }

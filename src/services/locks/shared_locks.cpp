@@ -37,18 +37,12 @@ bool shared_locks::cancel(call_id id) {
 }
 
 void shared_locks::on_released(const leased_hold& h, std::optional<std::uint64_t>) {
-  // The next session numbers its requests again, so the number must not be used after a lapse.
-  if (is_current(h)) common_.withdraw(h.name, {}, h.request);
+  common_.withdraw(h.name, {}, h.request);
   forget(h);
 }
 
-bool shared_locks::is_current(const leased_hold& h) const {
-  const auto r = requests_.find(h.request);
-  return k_.session.epoch() && r != requests_.end() && r->second == holders_.at({h.name, h.fence});
-}
-
 void shared_locks::forget(const leased_hold& h) {
-  if (is_current(h)) requests_.erase(h.request);
+  requests_.erase(h.request);
   holders_.erase({h.name, h.fence});
 }
 
@@ -230,11 +224,13 @@ void shared_locks::revoke(call_id id) {
 void shared_locks::on_renewed() {
   auto budget = lock_steps_per_turn;
   for (auto h = holders_.begin(); budget > 0 && h != holders_.end(); --budget, ++h)
-    if (is_current(*holds_.find(h->second)) && !common_.closed) holds_.renew(h->second);
+    if (!common_.closed) holds_.renew(h->second);
   advance_all();
 }
 
 void shared_locks::on_lapsed() {
+  holds_.on_lapsed();
+  holders_.clear();
   requests_.clear();
   advance_all();
 }
@@ -243,10 +239,6 @@ void shared_locks::on_closed() { advance_all(); }
 
 void shared_locks::advance(call_id id, bool has_quorum) {
   if (const auto it = waiters_.find(id); it != waiters_.end()) return advance(it, has_quorum);
-  if (const auto& h = *holds_.find(id); !is_current(h)) {
-    forget(h);
-    return holds_.expire(id);
-  }
   if (holds_.on_timer(id)) return;
   if (common_.evicts) holds_.evict(id);
   holds_.renew(id);
@@ -254,6 +246,7 @@ void shared_locks::advance(call_id id, bool has_quorum) {
 
 void shared_locks::tick(bool has_quorum) {
   auto budget = lock_steps_per_turn;
+  holds_.notify(budget);
   for (; budget > 0 && next_; --budget) {
     auto id = holds_.first_from(*next_);
     if (const auto it = waiters_.lower_bound(*next_); it != waiters_.end() && (!id || it->first < *id)) id = it->first;
@@ -267,7 +260,9 @@ void shared_locks::tick(bool has_quorum) {
   }
 }
 
-instant shared_locks::next_wake() const { return next_ ? instant::min() : timers_.next(); }
+instant shared_locks::next_wake() const {
+  return next_ || holds_.has_notifications() ? instant::min() : timers_.next();
+}
 
 std::string_view shared_locks::violation() const {
   if (holders_.size() != holds_.size()) return "a shared hold cannot be found by its fencing token";

@@ -66,7 +66,6 @@ class shared_locks final : public proposer, public hold_owner {
   void advance(call_id, bool has_quorum);
   void advance_all() { next_ = call_id(); }
   void revoke(call_id);
-  bool is_current(const leased_hold&) const;
   void forget(const leased_hold&);
   void forget_request(iterator);
   void withdraw(const waiter&);

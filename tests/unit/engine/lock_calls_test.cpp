@@ -436,3 +436,16 @@ TEST_CASE("a lock delay starts when the node notices that the deadline has passe
   CHECK(!w.granted(next));
   CHECK(w.run_until([&] { return w.granted(next); }, 1s));
 }
+
+TEST_CASE("a release that follows the lapse of the session fails, even before the holder is notified") {
+  lock_world w(1);
+  const auto held = w.hold_with_delay(0, GENERATE(false, true));
+  w.pass(10s);
+  const engine::call_id release(1'000'000);
+  w.tell(0, engine::wake{});
+  w.tell(0, engine::call{release, wire::release_lock{"l", w.fence(held)}, {}});
+  w.settle();
+  w.run(100ms);
+  CHECK(refusal(w.answers(release).list.at(0)) == errc::lock_lost);
+  CHECK(refusal(w.answers(held).list.back()) == errc::lock_lost);
+}
