@@ -93,7 +93,6 @@ class leased_holds {
 
   // These let an owner notify its holders in an order of its own.
   std::optional<call_id> first_from(call_id) const;
-  void renew(call_id id) { renew(holds_.find(id)); }
   void evict(call_id id) { evict(holds_.find(id)); }
 
   /// Returns null if the call has no hold, or an expired one. size() does not count those either.

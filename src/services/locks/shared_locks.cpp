@@ -222,9 +222,7 @@ void shared_locks::revoke(call_id id) {
 // ---- the session, the node and time --------------------------------------------------------------------------------
 
 void shared_locks::on_renewed() {
-  auto budget = lock_steps_per_turn;
-  for (auto h = holders_.begin(); budget > 0 && h != holders_.end(); --budget, ++h)
-    if (!common_.closed) holds_.renew(h->second);
+  holds_.on_renewed();
   advance_all();
 }
 
@@ -241,7 +239,6 @@ void shared_locks::advance(call_id id, bool has_quorum) {
   if (const auto it = waiters_.find(id); it != waiters_.end()) return advance(it, has_quorum);
   if (holds_.on_timer(id)) return;
   if (common_.evicts) holds_.evict(id);
-  holds_.renew(id);
 }
 
 void shared_locks::tick(bool has_quorum) {

@@ -449,3 +449,22 @@ TEST_CASE("a release that follows the lapse of the session fails, even before th
   CHECK(refusal(w.answers(release).list.at(0)) == errc::lock_lost);
   CHECK(refusal(w.answers(held).list.back()) == errc::lock_lost);
 }
+
+TEST_CASE("a thousand holders are notified of a renewal in one turn") {
+  lock_world w(1);
+  const bool shared = GENERATE(false, true);
+  std::vector<wire::request> requests;
+  for (int i = 1'000; i < 2'000; ++i)
+    requests.emplace_back(wire::acquire_lock{std::to_string(i), "", {}, false, shared});
+  const auto holders = w.calls(0, std::move(requests));
+  REQUIRE(w.run_until([&] { return w.granted(holders.back()); }));
+  const auto notified = [&](engine::call_id id) { return w.answers(id).list.size(); };
+  const auto first_before = notified(holders.front()), last_before = notified(holders.back());
+  std::size_t turns_behind = 0;
+  w.took = [&](std::size_t, duration) {
+    turns_behind += notified(holders.back()) - last_before < notified(holders.front()) - first_before;
+  };
+  w.run(4s);
+  CHECK(notified(holders.back()) > last_before);
+  CHECK(turns_behind == 0);
+}
