@@ -428,7 +428,7 @@ void exclusive_locks::on_lapsed() {
 
 void exclusive_locks::on_closed() {
   is_closing_ = true;
-  next_eviction_ = call_id();
+  holds_.on_closed();
 }
 
 // Returns true when nothing is left to do.
@@ -440,14 +440,9 @@ bool exclusive_locks::continue_closing(std::size_t& budget) {
     refuse(waiters_.begin()->first, common_.refusal());
     advance(it);
   }
-  next_eviction_ = common_.evicts && next_eviction_ ? holds_.first_from(*next_eviction_) : std::nullopt;
-  for (; budget > 0 && next_eviction_; --budget) {
-    holds_.evict(*next_eviction_);
-    next_eviction_ = holds_.first_from(next_eviction_->next());
-  }
   for (; budget > 0 && !client_cached_.empty(); --budget) recall(client_cached_.begin()->second);
   while (budget > 0 && return_oldest()) --budget;
-  is_closing_ = !waiters_.empty() || next_eviction_ || !client_cached_.empty() || !cached_.empty();
+  is_closing_ = !waiters_.empty() || !client_cached_.empty() || !cached_.empty();
   return !is_closing_;
 }
 

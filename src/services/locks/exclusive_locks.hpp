@@ -135,7 +135,6 @@ class exclusive_locks final : public proposer, public hold_owner {
   std::map<call_id, iterator> client_cached_;  // the grants whose caching is `allowed`, by holder
   std::map<std::string, unsigned> misses_;     // how often a lock found the cache full; at most max_kept_locks names
   bool is_closing_ = false;
-  std::optional<call_id> next_eviction_;
 };
 
 }  // namespace coterie::engine

@@ -48,11 +48,6 @@ const leased_hold* leased_holds::find(call_id id) const {
   return it == holds_.end() || it->second.state == hold_state::expired ? nullptr : &it->second;
 }
 
-std::optional<call_id> leased_holds::first_from(call_id id) const {
-  const auto it = holds_.lower_bound(id);
-  return it == holds_.end() ? std::nullopt : std::optional(it->first);
-}
-
 // ---- the events of one hold ----------------------------------------------------------------------------------------
 
 bool leased_holds::may_begin() {
@@ -132,7 +127,7 @@ void leased_holds::evict(iterator it) {
 
 bool leased_holds::on_timer(call_id id) {
   const auto it = holds_.find(id);
-  if (it == holds_.end() || it->second.timer > k_.ctx.now.steady) return false;
+  if (it == holds_.end() || it->second.timer == never) return false;
   auto& h = it->second;
   if (h.state == hold_state::disconnected) {
     common_.abandoned.push_back({h.name, h.label, common_.evicts});
@@ -187,6 +182,8 @@ bool leased_holds::notify(std::size_t& budget) {
     const auto it = next++;
     if (it->second.state == hold_state::expired)
       lose(it, "was lost: the session could not be renewed in time");
+    else if (common_.evicts)
+      evict(it);
     else
       renew(it);
   }

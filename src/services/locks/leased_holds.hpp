@@ -87,13 +87,10 @@ class leased_holds {
 
   void on_renewed();
   void on_lapsed();
+  void on_closed() { start_notifying(); }
   /// Continues to notify the holders, at one step of `budget` each. Returns true when none is left.
   bool notify(std::size_t& budget);
   bool has_notifications() const { return next_.has_value(); }
-
-  // These let an owner notify its holders in an order of its own.
-  std::optional<call_id> first_from(call_id) const;
-  void evict(call_id id) { evict(holds_.find(id)); }
 
   /// Returns null if the call has no hold, or an expired one. size() does not count those either.
   const leased_hold* find(call_id) const;

@@ -233,27 +233,23 @@ void shared_locks::on_lapsed() {
   advance_all();
 }
 
-void shared_locks::on_closed() { advance_all(); }
-
-void shared_locks::advance(call_id id, bool has_quorum) {
-  if (const auto it = waiters_.find(id); it != waiters_.end()) return advance(it, has_quorum);
-  if (holds_.on_timer(id)) return;
-  if (common_.evicts) holds_.evict(id);
+void shared_locks::on_closed() {
+  holds_.on_closed();
+  advance_all();
 }
 
 void shared_locks::tick(bool has_quorum) {
   auto budget = lock_steps_per_turn;
   holds_.notify(budget);
   for (; budget > 0 && next_; --budget) {
-    auto id = holds_.first_from(*next_);
-    if (const auto it = waiters_.lower_bound(*next_); it != waiters_.end() && (!id || it->first < *id)) id = it->first;
-    next_ = id ? std::optional(id->next()) : std::nullopt;
-    if (id) advance(*id, has_quorum);
+    const auto it = waiters_.lower_bound(*next_);
+    next_ = it == waiters_.end() ? std::nullopt : std::optional(it->first.next());
+    if (next_) advance(it, has_quorum);
   }
   for (; budget > 0; --budget) {
     const auto id = timers_.pop(k_.ctx.now.steady);
     if (!id) break;
-    advance(*id, has_quorum);
+    if (!holds_.on_timer(*id)) advance(waiters_.find(*id), has_quorum);
   }
 }
 

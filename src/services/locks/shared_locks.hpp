@@ -63,7 +63,6 @@ class shared_locks final : public proposer, public hold_owner {
   bool resolve_conflict(iterator, const machine::answer& refusal);
   bool hand_out(iterator);
   void advance(iterator, bool has_quorum);
-  void advance(call_id, bool has_quorum);
   void advance_all() { next_ = call_id(); }
   void revoke(call_id);
   void forget(const leased_hold&);

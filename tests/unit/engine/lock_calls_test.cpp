@@ -468,3 +468,16 @@ TEST_CASE("a thousand holders are notified of a renewal in one turn") {
   CHECK(notified(holders.back()) > last_before);
   CHECK(turns_behind == 0);
 }
+
+TEST_CASE("a stopping node notifies its holders before it refuses its waiters") {
+  lock_world w(1);
+  const bool shared = GENERATE(false, true);
+  w.wait(0, {}, "busy");
+  const auto waiters = w.calls(0, std::vector<wire::request>(600, wire::acquire_lock{"busy", "", {}, false, shared}));
+  const auto held = w.hold_with_delay(0, shared);
+  std::size_t turns_behind = 0;
+  w.took = [&](std::size_t, duration) { turns_behind += w.answers(waiters.front()).over && !w.answers(held).over; };
+  w.call(0, wire::stop_node{});
+  REQUIRE(w.run_until([&] { return w.answers(waiters.back()).over && w.answers(held).over; }));
+  CHECK(turns_behind == 0);
+}
