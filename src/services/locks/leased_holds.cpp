@@ -92,9 +92,7 @@ void leased_holds::release(call_id holder, call_id request, const wire::release_
 
 bool leased_holds::release_unseen(call_id id) {
   if (find(id) == nullptr) return false;
-  const auto it = holds_.find(id);
-  if (!is_shared_ && it->second.state == hold_state::held) k_.ctx.reply(id, wire::done{});
-  const auto h = finish(it, hold_state::released);
+  const auto h = finish(holds_.find(id), hold_state::released);
   owner_.on_released(h, h.fence);
   return true;
 }

@@ -481,3 +481,12 @@ TEST_CASE("a stopping node notifies its holders before it refuses its waiters") 
   REQUIRE(w.run_until([&] { return w.answers(waiters.back()).over && w.answers(held).over; }));
   CHECK(turns_behind == 0);
 }
+
+TEST_CASE("a cancelled call receives no response after a grant that never reached it") {
+  lock_world w(1);
+  const auto unseen = w.hold_with_delay(0, GENERATE(false, true));
+  const auto responses = w.answers(unseen).list.size();
+  w.tell(0, engine::cancel_call{.id = unseen, .unanswered = true});
+  w.run(100ms);
+  CHECK(w.answers(unseen).list.size() == responses);
+}
