@@ -31,7 +31,7 @@ namespace coterie::engine {
 /// The functions that lock_calls also has do the same here, and return false for a call that is not theirs.
 class exclusive_locks final : public proposer, public hold_owner {
  public:
-  explicit exclusive_locks(lock_context& c) : common_(c), k_(c.k), holds_(c, *this, timers_, false) {}
+  explicit exclusive_locks(lock_context& c) : common_(c), k_(c.k), holds_(c, *this, timers_) {}
 
   void acquire(call_id, const wire::acquire_lock&, duration timeout);
   bool release(call_id, const wire::release_lock&);

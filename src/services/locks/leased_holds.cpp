@@ -140,9 +140,9 @@ bool leased_holds::on_timer(call_id id) {
 }
 
 void leased_holds::revoke(call_id id) {
-  lose(holds_.find(id), is_shared_ ? "was taken away from its owner: this node no longer holds the lock or permit, so "
-                                     "stop the work that it protects"
-                                   : "was taken away from its owner");
+  lose(
+      holds_.find(id),
+      "was taken away from its owner: this node no longer holds the lock or permit, so stop the work that it protects");
 }
 
 void leased_holds::lose(iterator it, std::string_view why) {

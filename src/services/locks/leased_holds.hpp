@@ -68,8 +68,8 @@ class hold_owner {
 class leased_holds {
  public:
   /// The owner also uses `timers`, and passes each expired one to on_timer() first.
-  leased_holds(lock_context& c, hold_owner& owner, timer_queue<call_id>& timers, bool is_shared)
-      : common_(c), k_(c.k), owner_(owner), timers_(timers), is_shared_(is_shared) {}
+  leased_holds(lock_context& c, hold_owner& owner, timer_queue<call_id>& timers)
+      : common_(c), k_(c.k), owner_(owner), timers_(timers) {}
 
   /// Returns true if at least half of the lease is left (etcd-io/etcd#11456). Otherwise, requests a renewal.
   bool may_begin();
@@ -116,7 +116,6 @@ class leased_holds {
   kernel& k_;
   hold_owner& owner_;
   timer_queue<call_id>& timers_;
-  bool is_shared_;
   std::map<call_id, leased_hold> holds_;
   std::array<std::size_t, 6> counts_{};  // by state
   std::optional<call_id> next_;          // where notify() continues

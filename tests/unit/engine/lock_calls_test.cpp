@@ -490,3 +490,11 @@ TEST_CASE("a cancelled call receives no response after a grant that never reache
   w.run(100ms);
   CHECK(w.answers(unseen).list.size() == responses);
 }
+
+TEST_CASE("the holder of a broken lock is told to stop its work") {
+  lock_world w(1);
+  const auto held = w.hold_with_delay(0, GENERATE(false, true));
+  REQUIRE(is<wire::done>(w.ask(0, wire::break_lock{"l", w.fence(held)})));
+  CHECK(refusal(w.answers(held).list.back()) == errc::lock_lost);
+  CHECK_THAT(reason(w.answers(held).list.back()), ContainsSubstring("stop the work that it protects"));
+}
