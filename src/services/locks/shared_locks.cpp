@@ -80,10 +80,7 @@ void shared_locks::advance(iterator it, bool has_quorum) {
     return refuse(it, common_.refusal());
   }
   const bool is_same_session = w.epoch == k_.session.epoch();
-  if (w.fence != 0 && is_same_session) {
-    hand_out(it);
-    return;
-  }
+  if (w.fence != 0 && is_same_session && hand_out(it)) return;
   if (w.conflict && !w.inquiry) {
     w.conflict.reset();
     return submit(it);
@@ -270,7 +267,7 @@ std::string_view shared_locks::violation() const {
   }
   for (const auto& [id, w] : waiters_) {
     if (w.in_flight && (w.seq || !in_flight_.contains(w.in_flight))) return "a shared request in flight is lost";
-    if (w.fence == 0 && !timers_.contains(id, w.timer)) return "a waiter for a shared lock has no timer";
+    if (!timers_.contains(id, w.timer)) return "a waiter for a shared lock has no timer";
   }
   return holds_.violation();
 }

@@ -44,6 +44,18 @@ struct lock_world : active_nodes {
   }
 };
 
+/// A follower receives no renewals, and has less than half of its lease left.
+struct late_renewal_world : lock_world {
+  late_renewal_world() : lock_world(3), follower((*leader() + 1) % 3) {
+    lose = [this](std::size_t, std::size_t to, const wire::peer_message& m) {
+      return to == follower && holds_alternative<wire::keepalive_acks>(m);
+    };
+    REQUIRE(run_until([&] { return (*this)[follower].look().validity.steady - now().steady < 2'400ms; }));
+  }
+  bool is_in_log() const { return locks_in(*(*this)[follower].look().machine).all().contains("l"); }
+  std::size_t follower;
+};
+
 }  // namespace
 
 TEST_CASE("a lock has a name, and whoever gives it back needs its fence") {
@@ -497,4 +509,16 @@ TEST_CASE("the holder of a broken lock is told to stop its work") {
   REQUIRE(is<wire::done>(w.ask(0, wire::break_lock{"l", w.fence(held)})));
   CHECK(refusal(w.answers(held).list.back()) == errc::lock_lost);
   CHECK_THAT(reason(w.answers(held).list.back()), ContainsSubstring("stop the work that it protects"));
+}
+
+TEST_CASE("a wait times out while its grant awaits a renewal") {
+  late_renewal_world w;
+  const auto waiter = w.call(w.follower, wire::acquire_lock{"l", "", 500ms, false, GENERATE(false, true)});
+  w.run(100ms);
+  REQUIRE(w.is_in_log());
+  w.run(500ms);
+  REQUIRE(w.answers(waiter).over);
+  CHECK(refusal(w.answers(waiter).list.front()) == errc::held);
+  w.lose = nullptr;
+  CHECK(w.granted(w.wait(*w.leader())));
 }
