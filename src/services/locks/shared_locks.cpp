@@ -206,12 +206,9 @@ void shared_locks::on_installed() {
   }
 }
 
-// The log has taken away what it had granted to this caller.
+// The log has taken a grant away. A waiter that has not been notified of it queues again.
 void shared_locks::revoke(call_id id) {
-  if (const auto it = waiters_.find(id); it != waiters_.end())
-    return refuse(it, {errc::lock_lost, it->second.command.name +
-                                            " was taken away from its owner: this node no longer holds the lock or "
-                                            "permit, so stop the work that it protects"});
+  if (const auto it = waiters_.find(id); it != waiters_.end()) return submit(it);
   forget(*holds_.find(id));
   holds_.revoke(id);
 }

@@ -522,3 +522,21 @@ TEST_CASE("a wait times out while its grant awaits a renewal") {
   w.lose = nullptr;
   CHECK(w.granted(w.wait(*w.leader())));
 }
+
+TEST_CASE("a waiter queues again if its grant is broken while it awaits a renewal") {
+  late_renewal_world w;
+  const auto waiter = w.call(w.follower, wire::acquire_lock{"l", "", {}, false, GENERATE(false, true)});
+  w.run(100ms);
+  REQUIRE(w.is_in_log());
+  const auto& record = locks_in(*w[w.follower].look().machine).all().at("l");
+  const auto broken = fence_of(record.holder ? *record.holder : record.sharers.front());
+  // The node that has an exclusive grant would reply that nobody holds the lock.
+  const auto loses_renewals = w.lose;
+  w.lose = [&](std::size_t from, std::size_t to, const wire::peer_message& m) {
+    return loses_renewals(from, to, m) || holds_alternative<wire::lock_question>(m);
+  };
+  REQUIRE(is<wire::done>(w.ask(*w.leader(), wire::break_lock{"l", broken})));
+  w.lose = nullptr;
+  REQUIRE(w.run_until([&] { return !w.answers(waiter).list.empty(); }));
+  CHECK(w.fence(waiter) > broken);
+}
