@@ -61,9 +61,9 @@ void shared_locks::submit(iterator it) {
   timers_.set(id, w.timer, std::min(w.limits.until, check));
 }
 
-// Turns a waiter whose request is granted into a holder. Returns false if the lease must be renewed first.
+// Turns a waiter whose request is granted into a holder. Returns false if the node may not do that now.
 bool shared_locks::hand_out(iterator it) {
-  if (!holds_.may_begin()) return false;
+  if (common_.closed || !holds_.may_begin()) return false;
   auto& [id, w] = *it;
   holders_.emplace(std::pair(w.command.name, w.fence), id);
   holds_.begin(id, {w.command.name, w.command.label, w.fence, w.command.delay, std::exchange(w.seq, {})},

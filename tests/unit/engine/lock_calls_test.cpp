@@ -540,3 +540,16 @@ TEST_CASE("a waiter queues again if its grant is broken while it awaits a renewa
   REQUIRE(w.run_until([&] { return !w.answers(waiter).list.empty(); }));
   CHECK(w.fence(waiter) > broken);
 }
+
+TEST_CASE("a stopping node grants nothing to a waiter that it has yet to refuse") {
+  lock_world w(1);
+  const bool shared = GENERATE(false, true);
+  const auto held = w.hold_with_delay(0, !shared);
+  w.wait(0, {}, "busy");
+  w.calls(0, std::vector<wire::request>(1'600, wire::acquire_lock{"busy", "", {}, false, shared}));
+  const auto last = w.call(0, wire::acquire_lock{"l", "", {}, false, shared});
+  w.run(100ms);
+  w.calls(0, {wire::release_lock{"l", w.fence(held)}, wire::stop_node{}});
+  REQUIRE(w.run_until([&] { return w.answers(last).over; }));
+  CHECK(!w.granted(last));
+}
