@@ -1,5 +1,4 @@
-// The exclusive locks of one node. This class carries out what each lock_queue decides, and manages the cache of
-// grants.
+// The exclusive locks of one node: this class carries out what each lock_queue decides, and caches the grants.
 //
 // A released grant goes to the next local waiter without a log entry. If there is none, the grant is cached: by the
 // node, or by a client that is able to, which then remains its holder. The node returns an unused grant to the log
@@ -10,7 +9,8 @@
 //   - when the node is closed.
 //
 // A grant that a client caches is recalled as soon as any other caller waits, when it is idle or retired, and when the
-// node is closed. The client releases it once it is not in use. A lock that is in use is never taken from its holder.
+// node is closed. The client releases it once it is not in use. If the client disconnects instead, its hold runs out
+// like any other. The grant then goes back to the log, because its last fencing token is unknown.
 //
 // A try-lock fails only if the lock is in use, so the node or client that has the grant is asked. If that does not
 // reply in time, the lock counts as in use. If it is unused, the try-lock waits briefly for the grant.

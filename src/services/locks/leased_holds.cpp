@@ -14,17 +14,15 @@ constexpr std::size_t immediate_renewals = 1'000;
 
 constexpr bool is_allowed_transition(hold_state from, hold_state to) {
   using enum hold_state;
+  // clang-format off
   switch (from) {
-    // clang-format off
     case held:         return to == disconnected || to == expired || to == released || to == lost;
     case disconnected: return to == delayed || to == released || to == lost;
     case delayed:      return to == released || to == lost;
     case expired:      return to == lost;
-    case released:
-    case lost:         return false;
-      // clang-format on
+    default:           return false;
   }
-  return false;
+  // clang-format on
 }
 
 }  // namespace

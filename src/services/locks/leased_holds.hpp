@@ -4,21 +4,24 @@
 // A holder may rely on its lock until its deadline, which is the end of the lease as it last saw it. The node therefore
 // never releases a lock for its holder before that deadline and the lock delay have passed.
 //
-//   Event                                 In state            Next state    The caller receives
-//   the session is renewed                held                held          lock_renewed, with a later deadline
-//   the call is cancelled or disconnects  held                disconnected  nothing
-//   the node stops or becomes passive     held                disconnected  the reason, as an error
-//   the deadline passes                   disconnected        delayed, or released if there is no lock delay
-//   the lock delay passes                 delayed             released
-//   release_lock names the token          any but expired     released      done, if it is still connected
-//   the grant never reached the caller    any but expired     released      nothing
-//   an operator breaks the lock           any but expired     lost          lock_lost, if it is still connected
-//   the session lapses                    held                expired
-//                                         disconnected, delayed  lost
-//   the caller's turn comes in notify()   expired             lost          lock_lost
+//   Event                               In state               Next state    A connected caller receives
+//   the session is renewed              held                   held          lock_renewed, with a later deadline
+//   the call is cancelled or cut off    held                   disconnected
+//   the node stops or becomes passive   held                   disconnected  the reason, as an error
+//   the deadline passes                 disconnected           delayed       (released if there is no lock delay)
+//   the lock delay passes               delayed                released
+//   release_lock names the token        any but expired        released      done
+//   the grant never reached the caller  any but expired        released
+//   an operator breaks the lock         any but expired        lost          lock_lost
+//   the session lapses                  held                   expired
+//                                       disconnected, delayed  lost
+//   notify() reaches the caller         expired                lost          lock_lost
 //
-// A released lock goes to the next waiter at once. For a lost one the replicated state decides: a broken lock is free
-// at once, and the lock of a lapsed session is free one full lock delay after the log has ended that session.
+// A drain changes no hold. A node that stops or becomes passive waits for its holders' deadlines, but not for delays.
+//
+// A released lock goes to the next waiter at once. The replicated state decides about the others: a broken lock is free
+// at once, and every lock of a session that has lapsed or was closed is free one full lock delay after the log has
+// ended that session, even if its delay had already begun here.
 #pragma once
 
 #include <array>
