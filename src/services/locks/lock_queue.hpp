@@ -17,7 +17,7 @@
 #include <string_view>
 #include <vector>
 
-#include "kernel/context.hpp"
+#include "kernel/requests/outbox.hpp"
 #include "services/locks/types.hpp"
 #include "services/locks/wait_limits.hpp"
 
