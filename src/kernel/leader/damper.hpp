@@ -38,12 +38,22 @@ class lead_damper {
   /// The leader calls this every second.
   verdict look(const std::vector<lead_candidate>& ranking, node_id leader, instant now);
 
+  // A *relief* is the transfer by a leader that has a `handicap`. It ignores a hold. It waits for the backoff only if
+  // the leadership was moved back to this node within an hour of its previous relief, and then for at most 30 s.
+  /// This node is the new leader. Call this after on_new_leader().
+  void on_leading(motive, instant now);
+  /// The leader calls this every 100 ms. While the handicap lasts, it returns true at most once per second.
+  bool is_relief_due(bool has_handicap, instant now);
+  /// A relief has begun.
+  void on_relief(instant now) { relieved_at_ = now; }
+
  private:
-  bool has_backed_off(instant now) const;
+  duration backoff() const;
 
   std::deque<instant> changes_;
   std::map<node_id, instant> nearer_since_;
   instant held_until_ = instant::min();
+  instant relieved_at_ = instant::min(), relief_backoff_ends_ = instant::min(), next_relief_ = instant::min();
   bool is_attempting_ = false, was_eligible_ = false, is_zone_new_ = false;
 };
 

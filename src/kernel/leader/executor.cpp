@@ -11,7 +11,7 @@
 namespace coterie::engine {
 
 namespace {
-constexpr duration placement_period = 1s, relief_delay = 1s, vote_report_period = 1s;
+constexpr duration placement_period = 1s, vote_report_period = 1s;
 constexpr duration first_answers = 250ms;  // The followers need a moment to answer and report to a new leader.
 constexpr duration min_request_backoff = 1s, max_request_backoff = 16s;
 constexpr duration request_lifetime = 1500ms;  // A request is repeated three times as often.
@@ -30,6 +30,7 @@ void executor::on_role() {
   if (core.leader() != k_.ctx.self) return;
   lead_zone_ = k_.replica->machine().globals().lead_zone;
   leads_since_ = now;
+  damper_.on_leading(motive(core.motive()), now);
   if (motive(core.motive()) == motive::asked) damper_.hold(now);
   place_leader(monitor_.all_members());
   probe_expires_ = requested_until_ = chosen_until_ = next_vote_report_ = next_placement_ = instant::min();
@@ -41,7 +42,7 @@ void executor::reconcile() {
   if (now >= leads_since_ + first_answers) {
     if (publish_votes(table, now < next_vote_report_, k_)) next_vote_report_ = now + vote_report_period;
     if (now >= next_placement_) place_leader(table);
-    relieve_disk(table);
+    relieve(table);
   }
   if (!table.are_voters_changing) change_voters(table);
 }
@@ -94,16 +95,20 @@ bool executor::fall_back(const health_table& table, bool is_stopping) {
                              [&](node_id id) { return transfer(table[id], motive::unfit); });
 }
 
-// The delay lets this leader hear of other disks that have filled up at the same time.
-void executor::relieve_disk(const health_table& table) {
+void executor::relieve(const health_table& table) {
   const auto now = k_.ctx.now.steady;
-  const bool must_go = !can_store(table[table.self]) && k_.ctx.end == end_wanted::none;
-  if (must_go && now < next_relief_) return;
-  next_relief_ = now + relief_delay;
-  if (!must_go || !fall_back(table, false)) return;
-  k_.ctx.stats.add("disk.handed_over");
-  k_.ctx.log(log_level::warn, fmt::format("the disk of this leader is {}: transferring leadership to another voter",
-                                          table[table.self].is_disk_full ? "nearly full" : "failing"));
+  const auto own = handicap_of(table, table.self);
+  const bool must_go = own != handicap::none && k_.ctx.end == end_wanted::none;
+  if (!damper_.is_relief_due(must_go, now) || !fall_back(table, false)) return;
+  damper_.on_relief(now);
+  std::string why = "this leader loses large packets, or has no TCP, on its links to a quorum";
+  if (own == handicap::disk) {
+    k_.ctx.stats.add("disk.handed_over");
+    why = fmt::format("the disk of this leader is {}", table[table.self].is_disk_full ? "nearly full" : "failing");
+  } else {
+    k_.ctx.stats.add("leader.moves");
+  }
+  k_.ctx.log(log_level::warn, why + ": transferring leadership to another voter");
 }
 
 void executor::place_leader(const health_table& table) {

@@ -1,5 +1,6 @@
 // Carries out every transfer of the leadership and every change of the voters that the rules or an operator ask for,
-// with their guards and backoff. The only other transfer is Raft's own, when the leader's disk stalls.
+// with their guards and backoff. Raft itself transfers the leadership in two cases, without regard to the health table:
+// when the leader's disk or commit index stalls, and when a committed configuration has taken the leader's vote.
 #pragma once
 
 #include <map>
@@ -38,7 +39,7 @@ class executor {
   /// These return true if a transfer has begun.
   bool transfer(const member_row& target, motive);
   bool fall_back(const health_table&, bool is_stopping);
-  void relieve_disk(const health_table&);
+  void relieve(const health_table&);
   void place_leader(const health_table&);
   std::vector<node_id> successors(const health_table&);
   void plan_sole_vote(const health_table&);
@@ -53,7 +54,7 @@ class executor {
   std::vector<lead_candidate> ranking_;
   std::string lead_zone_;
   std::map<node_id, last_attempt> attempts_;  // It has the voters that have not led since a transfer to them.
-  instant next_placement_ = instant::min(), next_relief_ = instant::min(), next_vote_report_ = instant::min();
+  instant next_placement_ = instant::min(), next_vote_report_ = instant::min();
 
   vote_plans plans_;
   node_id requested_;  // An operator wants the only vote to go there.

@@ -43,7 +43,8 @@ class topology {
   }
 
  private:
-  /// No leader would help a member that reports a fault on its link to every voter.
+  /// No leader would help a member that reports a fault on its link to every voter, so those faults do not count
+  /// against other candidates. `can_carry_log` counts them against that member.
   bool is_to_blame(node_id id) const {
     return std::ranges::all_of(voters_, [&](node_id voter) {
       return voter == id ||
@@ -114,6 +115,18 @@ class topology {
 };
 }  // namespace
 
+bool can_carry_log(const health_table& table, node_id member) {
+  const auto is_separated = [&](node_id voter) {
+    return std::ranges::any_of(table.unreliable_links, [&](const unreliable_link& link) {
+      return link.stops_log && (link.ends == link_id(member, voter) || link.ends == link_id(voter, member));
+    });
+  };
+  const auto& voters = table.conf.voters;
+  const auto partners = std::ranges::count_if(
+      voters, [&](node_id id) { return id != member && (id == table.self || lives(table[id])) && !is_separated(id); });
+  return partners >= std::ssize(voters) / 2 || std::ranges::none_of(voters, is_separated);
+}
+
 std::vector<lead_candidate> rank_leaders(const health_table& table) {
   const topology links(table);
   const auto max_sync = table[table.self].slow_sync + slower_disk_margin;
@@ -123,7 +136,8 @@ std::vector<lead_candidate> rank_leaders(const health_table& table) {
     const auto& voter = table[id];
     const bool leads = id == table.self;
     auto& c = ranking.emplace_back(lead_candidate{id, links.write_latency(id)});
-    c.is_eligible = may_lead(voter, leads) && (leads || (voter.has_report && c.latency && voter.slow_sync < max_sync));
+    c.is_eligible = may_lead(voter, leads) && can_carry_log(table, id) &&
+                    (leads || (voter.has_report && c.latency && voter.slow_sync < max_sync));
     c.is_in_lead_zone = !table.lead_zone.empty() && voter.zone == table.lead_zone;
     if (c.is_eligible) fewest_cut_off = std::min(fewest_cut_off, links.voters_cut_off(id));
   }
@@ -136,15 +150,22 @@ std::vector<lead_candidate> rank_leaders(const health_table& table) {
   return ranking;
 }
 
-// The ranking may be a second old, so this checks again that a voter `lives`, which a stopping one does not.
+handicap handicap_of(const health_table& table, node_id voter) {
+  if (can_carry_log(table, voter)) return can_store(table[voter]) ? handicap::none : handicap::disk;
+  return can_store(table[voter]) ? handicap::links : handicap::links_and_disk;
+}
+
+// The ranking may be a second old, so this checks again that a voter `lives`, which a stopping one does not. The links
+// of a voter that does not live are unknown.
 std::vector<node_id> fallback_leaders(const health_table& table, const std::vector<lead_candidate>& ranking,
                                       bool is_stopping) {
   auto voters = table.conf.members();
-  std::erase_if(voters, [&](node_id id) {
-    return id == table.self || !table.conf.is_voter(id) || !(is_stopping || can_store(table[id]));
+  std::erase_if(voters, [&, own = handicap_of(table, table.self)](node_id id) {
+    if (id == table.self || !table.conf.is_voter(id)) return true;
+    return !is_stopping && !(lives(table[id]) && handicap_of(table, id) < own);
   });
   std::ranges::stable_sort(voters, {}, [&](node_id id) {
-    return std::tuple(!lives(table[id]), !can_store(table[id]), std::ranges::find(ranking, id, &lead_candidate::id));
+    return std::tuple(!lives(table[id]), handicap_of(table, id), std::ranges::find(ranking, id, &lead_candidate::id));
   });
   return voters;
 }

@@ -147,6 +147,47 @@ TEST_CASE("two voters with nearly full disks do not pass the leadership back and
   CHECK(w.run_until([&] { return w.nodes::leader() == w.other; }, 3s));
 }
 
+TEST_CASE("disks that keep filling and emptying move the leader once each, and then every 30 s") {
+  led_world w;
+  const auto term = [&] { return w[w.leader].look().raft->current_term().value; };
+  const auto first_term = term();
+  std::vector<duration> waits;
+  // The disk of each leader fills up, and is emptied when it has handed over.
+  for (const auto end = w.now().steady + 60s; w.now().steady < end;) {
+    const auto full = *w.nodes::leader();
+    const auto began = w.now().steady;
+    w.tell(full, engine::disk_space{true});
+    REQUIRE(w.run_until([&] { return w.nodes::leader() && w.nodes::leader() != full; }, 31s));
+    waits.push_back(w.now().steady - began);
+    w.tell(full, engine::disk_space{false});
+    w.run(1s);
+  }
+  CHECK(waits.front() <= 1'200ms);
+  CHECK(term() - first_term <= 5);
+}
+
+TEST_CASE("a leader that loses large frames hands over at once, unless all voters lose them") {
+  led_world w;
+  const bool affects_all = GENERATE(false, true);
+  const auto is_large = [](const wire::peer_message& m) {
+    return wire::encode(wire::peer_frame{{}, m}).size() > 9'000;
+  };
+  // Earlier changes have raised the backoff to minutes, and an operator has chosen this leader.
+  for (const auto to : {w.other, w.third, w.other, w.leader})
+    REQUIRE(is<wire::done>(w.ask(to, wire::transfer_leadership{w.name(to)})));
+  w.lose = [&](auto from, auto, const auto& m) { return (affects_all || from == w.leader) && is_large(m); };
+  w.run(25s);
+  const auto term = w[w.leader].look().raft->current_term();
+  if (!affects_all) CHECK(w.logged(w.leader, "this leader loses large packets") == 1);
+  w.run(30s);
+  CHECK(w[w.leader].look().raft->current_term() == term);
+  if (affects_all) return;
+  CHECK(w.nodes::leader() != w.leader);
+  wire::append_journal large{"orders", "", {{"t", std::string(2'000, 'x')}}};
+  large.items.resize(5, large.items.front());
+  CHECK(is<wire::appended>(w.ask(w.other, large)));
+}
+
 TEST_CASE("a leader that has too much on its way asks to be asked again") {
   engine::options o;
   o.raft.max_uncommitted_bytes = 2'000;

@@ -1,9 +1,12 @@
 // Which voter should lead, and when (docs/how-to/multi-region.md), rule by rule.
 #include <algorithm>
+#include <map>
+#include <set>
 
 #include "catch.hpp"
 
 #include "kernel/leader/damper.hpp"
+#include "kernel/leader/fitness.hpp"
 #include "kernel/members/ping_history.hpp"
 
 using namespace coterie;
@@ -59,6 +62,45 @@ std::optional<duration> moves_after(lead_damper& damper, instant from, Ranking r
   for (duration t{}; t < 20min; t += 1s)
     if (damper.look(ranking(t), b, from + t).is_due) return t;
   return std::nullopt;
+}
+
+/// Returns how long a leader with a handicap waits for its relief, and begins that relief.
+duration relieve(lead_damper& damper, motive why_it_leads, instant& now) {
+  damper.on_new_leader(now);
+  damper.on_leading(why_it_leads, now);
+  const auto began = now;
+  damper.is_relief_due(false, now);
+  while (!damper.is_relief_due(true, now)) now += 100ms;
+  damper.on_relief(now);
+  damper.on_new_leader(now);
+  return now - began;
+}
+
+/// Checks the choices of the leader a. `carriers` are the voters that have sound links to a majority.
+bool prefers_carriers(const health_table& table, const std::set<node_id>& carriers) {
+  const auto carries = [&](node_id id) { return carriers.contains(id); };
+  const auto ranking = rank_leaders(table);
+  const auto relief = fallback_leaders(table, ranking, false);
+  if (std::ranges::any_of(ranking, [&](const auto& x) { return x.is_eligible && !carries(x.id); })) return false;
+  if (!std::ranges::is_partitioned(fallback_leaders(table, ranking, true), carries)) return false;
+  if (!carries(a) && !carriers.empty()) return !relief.empty() && carries(relief.front());
+  // Only its disk can make this leader go, and never to a voter with worse links.
+  return can_store(table[a]) ? relief.empty() : !carries(a) || std::ranges::all_of(relief, carries);
+}
+
+/// Each bit of `holes` drops the large frames of one link. Returns the voters that have sound links to a majority.
+std::set<node_id> add_black_holes(health_table& table, const std::vector<link_id>& links, unsigned holes) {
+  std::map<node_id, std::set<node_id>> lost;
+  for (std::size_t i = 0; i < links.size(); ++i) {
+    if ((holes >> i & 1) == 0) continue;
+    table.unreliable_links.push_back({links[i], "", true});
+    lost[links[i].first].insert(links[i].second);
+    lost[links[i].second].insert(links[i].first);
+  }
+  std::set<node_id> carriers;
+  for (const auto id : table.conf.voters)
+    if (2 * lost[id].size() < table.conf.voters.size()) carriers.insert(id);
+  return carriers;
 }
 
 }  // namespace
@@ -117,6 +159,52 @@ TEST_CASE("a link is down if it cannot carry the log, although its pings are ans
   CHECK(ranked(table, a).front().id == c);
   table.unreliable_links.push_back({{b, c}, "no leader would help", true});
   CHECK(ranked(table, a).front().id == a);
+}
+
+TEST_CASE("among three voters, one that cannot carry the log does not lead if another can") {
+  const std::vector<link_id> links{{a, b}, {b, a}, {a, c}, {c, a}, {b, c}, {c, b}};
+  for (unsigned holes = 0; holes < 64; ++holes)
+    for (unsigned states = 0; states < 64; ++states) {
+      auto table = voters_at({20ms, 0ms, 10ms});
+      table.self = a;
+      for (const auto id : {a, b, c}) {
+        const auto state = states >> 2 * (id.lo - 1) & 3;
+        table.members[id].is_active = state != 1;
+        table.members[id].is_disk_full = state == 2;
+        if (state == 3) table.lead_zone = table.members[id].zone = "preferred";
+      }
+      const auto carriers = add_black_holes(table, links, holes);
+      CAPTURE(holes, states);
+      REQUIRE(prefers_carriers(table, carriers));
+    }
+}
+
+TEST_CASE("among five voters, one that cannot carry the log does not lead if another can") {
+  // The leader and b report all of their own links, so they can be to blame for them.
+  const std::vector<link_id> links{{a, b}, {b, a}, {a, c}, {a, d}, {a, e}, {b, c},
+                                   {b, d}, {b, e}, {c, d}, {c, e}, {d, e}};
+  for (unsigned holes = 0; holes < 1u << links.size(); ++holes) {
+    auto table = five();
+    table.self = a;
+    const auto carriers = add_black_holes(table, links, holes);
+    CAPTURE(holes);
+    REQUIRE(prefers_carriers(table, carriers));
+  }
+}
+
+TEST_CASE("only living voters and faults that stop the log decide who can carry it") {
+  auto table = five();
+  table.self = a;
+  table.unreliable_links = {{{a, b}, "", true}, {{c, a}, "", true}, {{a, d}, "many packets are lost", false}};
+  CHECK(can_carry_log(table, a));
+  table.members[e].state = swim::member_state::stopping;
+  CHECK(!can_carry_log(table, a));
+  CHECK(fallback_leaders(table, rank_leaders(table), false).size() == 3);
+  table.conf = {{a, d, e}, {}, {b, c}};
+  CHECK(can_carry_log(table, a));
+  CHECK(can_carry_log(table, b));
+  table.unreliable_links.push_back({{d, b}, "", true});
+  CHECK(!can_carry_log(table, b));
 }
 
 TEST_CASE("a member that nobody reaches makes nobody far") {
@@ -192,6 +280,16 @@ TEST_CASE("a hand-over that fails is not tried again at once") {
   damper.on_new_leader(start);
   damper.on_attempt(start + 10s);
   CHECK(moves_after(damper, start + 10s, [](duration) { return costs(1ms, 100ms); }) == 20s);
+}
+
+TEST_CASE("a relief backs off, for at most 30 s, only after the leadership was moved back within an hour") {
+  lead_damper damper;
+  auto now = start;
+  for (int change = 0; change < 8; ++change) damper.on_new_leader(now);
+  CHECK(relieve(damper, motive::unfit, now) == 1s);
+  for (const auto why : {motive::unfit, motive::zone, motive::nearer}) CHECK(relieve(damper, why, now) == 30s);
+  for (const auto why : {motive::none, motive::asked}) CHECK(relieve(damper, why, now) == 1s);
+  CHECK(relieve(damper, motive::zone, now += 1h) == 1s);
 }
 
 TEST_CASE("an operator's choice holds though it is unfit, but not when it becomes so") {
