@@ -203,6 +203,7 @@ foreach kept : [
   'keys_outlast_jumps_but_no_outage',
   'last_voter_leaves',
   'late_renewal',
+  'leader_behind_black_hole',
   'leader_behind_blocked_tcp',
   'leave_under_a_hold',
   'loads_cross_removals',
@@ -215,6 +216,7 @@ foreach kept : [
   'stalled_leader_leaves',
   'voters_leave_one_after_another',
   'wiped_voter_comes_back',
+  'zone_leaves_beside_full_standby',
 ]
   test('sim_' + kept, sim, args: ['--schedule', files('kept' / kept + '.txt'), '--seeds', '0'], suite: ['sim', 'quick'])
 endforeach

@@ -2,8 +2,10 @@
 // stay there (side_worlds.hpp). The rules are in docs/services/failure-modes.md and docs/how-to/multi-region.md.
 #include <algorithm>
 #include <array>
+#include <functional>
 #include <map>
 #include <numeric>
+#include <string_view>
 
 #include <fmt/format.h>
 
@@ -15,10 +17,19 @@ namespace coterie::sim {
 namespace {
 
 /// A seed's remainder selects its case. Kept schedules depend on the numbers, so a new case takes a repeated slot.
-enum class steady_case : std::uint8_t { leader_link, full_standby, growth, all_full, full_leader, one_protocol, mixed };
+enum class steady_case : std::uint8_t {
+  leader_link,
+  full_standby,
+  growth,
+  all_full,
+  full_leader,
+  one_protocol,
+  mixed,
+  black_hole
+};
 constexpr std::array steady_cases{steady_case::leader_link, steady_case::full_standby, steady_case::growth,
                                   steady_case::all_full,    steady_case::full_leader,  steady_case::one_protocol,
-                                  steady_case::mixed,       steady_case::leader_link,  steady_case::full_standby,
+                                  steady_case::mixed,       steady_case::black_hole,   steady_case::full_standby,
                                   steady_case::mixed};
 
 /// Two nodes in the preferred zone limit the voters to three, so five voters become possible at one moment.
@@ -91,17 +102,24 @@ class steady_run {
 
   // ---- faults
 
-  void cut_links(std::size_t node, const nodes& peers, transport what) {
-    static constexpr std::array protocols{"all traffic", "TCP", "UDP"};
+  /// Draws one direction or both, and calls `fault` for each such link between the node and its peers.
+  void break_links(std::size_t node, const nodes& peers, std::string_view lost,
+                   const std::function<void(std::size_t from, std::size_t to)>& fault) {
     static constexpr std::array directions{"to and from", "to", "from"};
     const auto direction = static_cast<cut_direction>(random_.chance(0.5) ? 0 : 1 + random_.below(2));
     for (const auto peer : peers) {
-      if (direction != cut_direction::incoming) cluster_.cut(node, peer, what);
-      if (direction != cut_direction::outgoing) cluster_.cut(peer, node, what);
+      if (direction != cut_direction::incoming) fault(node, peer);
+      if (direction != cut_direction::outgoing) fault(peer, node);
     }
-    cluster_.note_fault(fmt::format(
-        "{} loses {} {} {}", cluster_.name(node), protocols.at(static_cast<std::size_t>(what)),
-        directions.at(static_cast<std::size_t>(direction)), peers.size() == 1 ? cluster_.name(peers[0]) : "all nodes"));
+    cluster_.note_fault(fmt::format("{} loses {} {} {}", cluster_.name(node), lost,
+                                    directions.at(static_cast<std::size_t>(direction)),
+                                    peers.size() == 1 ? cluster_.name(peers[0]) : "all nodes"));
+  }
+
+  void cut_links(std::size_t node, const nodes& peers, transport what) {
+    static constexpr std::array protocols{"all traffic", "TCP", "UDP"};
+    break_links(node, peers, protocols.at(static_cast<std::size_t>(what)),
+                [&](std::size_t from, std::size_t to) { cluster_.cut(from, to, what); });
   }
 
   void fill_disk(std::size_t node) {
@@ -133,6 +151,7 @@ class steady_run {
     if (way == 0) cluster_.call(node, wire::stop_node{}, 10s);
     if (way == 1) cluster_.kill(node, random_.chance(0.5));
     if (way == 2) cluster_.call(node, wire::leave_cluster{});
+    if (way == 2) left_ = node;
     if (way == 3) cluster_.stall_disk(node, cluster_.now() + 24h);
     const auto problem = [&] {
       const auto voters = cluster_.voters();
@@ -176,7 +195,8 @@ class steady_run {
     const auto& layout = cluster_.layout();
     if (layout.zones.empty() || case_ == steady_case::growth) return {};
     std::map<std::string, std::size_t> votes;
-    for (const auto& zone : layout.zones) votes[zone] = 0;
+    // A zone ceases to exist when its last member leaves, but not when that member fails.
+    for (const auto node : all_except(left_)) votes[layout.zones[node]] = 0;
     std::size_t most = 0;
     for (const auto node : voters) most = std::max(most, ++votes[layout.zones[node]]);
     const auto minority = voters.size() / 2;
@@ -202,6 +222,16 @@ class steady_run {
     cluster_.expect_no(problem, tolerance);
   }
 
+  /// A leader that has lost its quorum may be elected again, so another node must keep leading for a while.
+  void expect_other_leader(std::size_t node, duration limit) {
+    auto led_at = cluster_.now();
+    const auto problem = [&] {
+      if (cluster_.last_leader() == node) led_at = cluster_.now();
+      return cluster_.now() < led_at + tolerance ? "the node that cannot carry the log leads" : "";
+    };
+    cluster_.expect_no(problem, limit + tolerance);
+  }
+
   void expect_writes(const nodes& writers, std::optional<errc> error = {}) {
     for (const auto node : writers) cluster_.expect_write(node, error);
   }
@@ -224,6 +254,8 @@ class steady_run {
         return block_one_protocol();
       case steady_case::mixed:
         return mix_faults();
+      case steady_case::black_hole:
+        return drop_large_frames();
     }
   }
 
@@ -286,6 +318,40 @@ class steady_run {
     expect_writes(all_except(excused));
   }
 
+  /// A voter behind an MTU black hole does not lead, whether it is preferred, chosen by an operator or elected.
+  void drop_large_frames() {
+    constexpr duration detection = 25s;  // A link is tested every 10 s, and three tests of 3 s each must fail.
+    const auto node = random_.chance(0.8) ? cluster_.last_leader() : any_follower();
+    const auto choose = [&] {
+      cluster_.note_fault("an operator chooses " + cluster_.name(node));
+      cluster_.call(cluster_.last_leader(), wire::transfer_leadership{cluster_.name(node)}, 2s);
+      cluster_.run_for(2s);
+    };
+    if (random_.chance(0.3)) choose();
+    break_links(node, all_except(node), "large frames",
+                [this](std::size_t from, std::size_t to) { cluster_.drop_large_frames(from, to); });
+    if (random_.chance(0.3)) cluster_.use_large_writes();
+    cluster_.run_for(detection);
+    expect_other_leader(node, tolerance);
+    if (random_.chance(0.5)) {
+      choose();
+      expect_other_leader(node, tolerance);
+    } else if (random_.chance(0.5)) {
+      const auto leader = cluster_.last_leader();
+      cluster_.note_fault(cluster_.name(leader) + " restarts");
+      cluster_.kill(leader, false);
+      cluster_.run_for(1s);
+      cluster_.start(leader);
+      cluster_.run_for(detection);
+      expect_other_leader(node, tolerance);
+    }
+    cluster_.use_large_writes();
+    cluster_.note_fault("all writes are large");
+    expect_writes(all_except(node));
+    cluster_.expect_calm();
+    expect_other_leader(node, 1s);
+  }
+
   /// These faults may leave no good leader, or no quorum. The only requirement is that the changes stop.
   void mix_faults() {
     for (auto count = 2 + random_.below(3); count > 0; --count) {
@@ -304,6 +370,7 @@ class steady_run {
   steady_cluster cluster_;
   nodes full_;
   std::optional<std::size_t> lost_;  ///< the voter that has failed for good
+  std::optional<std::size_t> left_;  ///< that voter, if it has left the cluster
 };
 
 }  // namespace

@@ -10,10 +10,6 @@
 
 namespace coterie::sim {
 
-namespace {
-wire::request steady_write() { return wire::append_journal{"steady", "", {{"t", "more"}}}; }
-}  // namespace
-
 steady_cluster::steady_cluster(cluster_layout layout, std::uint64_t seed, planted_bug bug, bool trace)
     : world(layout.set, seed, bug, trace), layout_(std::move(layout)) {
   watch.violation = [this](const std::string& v) { report(v); };
@@ -53,8 +49,12 @@ bool steady_cluster::form() {
   return violations_.empty();
 }
 
+wire::request steady_cluster::next_write() const {
+  return wire::append_journal{"steady", "", {{"t", std::string(write_bytes_, 'x')}}};
+}
+
 void steady_cluster::keep_writing() {
-  call(writes_++ % size(), steady_write(), 2s);
+  call(writes_++ % size(), next_write(), 2s);
   after(1s, [this] { keep_writing(); });
 }
 
@@ -106,7 +106,7 @@ void steady_cluster::expect_response(std::size_t i, const std::string& what, con
 }
 
 void steady_cluster::expect_write(std::size_t i, std::optional<errc> error) {
-  expect_response(i, "a write", steady_write(), error);
+  expect_response(i, "a write", next_write(), error);
 }
 
 std::vector<std::size_t> steady_cluster::nodes_of(const std::vector<node_id>& ids) const {

@@ -33,6 +33,9 @@ class steady_cluster : public world {
   void report(const std::string& violation);
   side_world outcome() const { return {violations_, action_hash()}; }
 
+  /// From now on, every write needs a large frame.
+  void use_large_writes() { write_bytes_ = 2'000; }
+
   void run_for(duration d) { run_until(now() + d); }
   /// Runs until `problem` returns an empty string, and reports it if that takes longer than `limit`.
   void expect_no(const std::function<std::string()>& problem, duration limit);
@@ -55,11 +58,12 @@ class steady_cluster : public world {
   duration replacement_time() const;
 
  private:
+  wire::request next_write() const;
   void keep_writing();
 
   cluster_layout layout_;
   std::optional<change_watch> changes_;
-  std::size_t last_leader_ = 0, writes_ = 0;
+  std::size_t last_leader_ = 0, writes_ = 0, write_bytes_ = 4;
   raft::configuration conf_;
   engine::call_id awaited_;
   std::optional<wire::response> response_;

@@ -157,6 +157,9 @@ class world {
   /// connections if it lasts for 5 s, as the real sockets do.
   void cut(std::size_t a, std::size_t b, transport = transport::both);
   void mend(std::size_t a, std::size_t b, transport = transport::both);
+  /// Makes the direction from `a` to `b` an MTU black hole until calm(). Datagrams and small frames pass. A stream
+  /// stalls in that direction at its first large frame, and is closed 5 s later.
+  void drop_large_frames(std::size_t a, std::size_t b) { links_[a][b].drops_large_frames = true; }
   void clog(std::size_t a, std::size_t b, virtual_time until);
   void add_delay(std::size_t a, std::size_t b, duration);
   void move_away(std::size_t, duration each_way);                   ///< from all others; negative takes back
@@ -181,7 +184,8 @@ class world {
   struct stream_end {
     std::size_t node;
     engine::stream_id id;
-    bool gone = false;  // its machine died without a word
+    bool gone = false;                // its machine died without a word
+    bool awaits_large_frame = false;  // That frame was dropped, so no later one reaches this end.
   };
   struct stream {
     stream_end a, b;                             // a dialled
@@ -191,6 +195,7 @@ class world {
   };
   struct link {
     int tcp_cuts = 0, udp_cuts = 0;
+    bool drops_large_frames = false;
     virtual_time clogged{};
     duration more{};
   };

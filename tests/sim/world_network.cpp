@@ -9,7 +9,8 @@ namespace coterie::sim {
 
 namespace {
 constexpr duration dial_timeout = 2s, acknowledgement_timeout = 5s;
-}
+constexpr std::size_t max_small_frame_bytes = 1'300;  // Every datagram is smaller.
+}  // namespace
 
 virtual_time world::arrival(std::size_t a, std::size_t b, rng& r, int trips) const {
   const auto& l = links_[a][b];
@@ -115,7 +116,13 @@ void world::send_frame(std::size_t from, const engine::send_frame& f) {
 
 void world::deliver_frame(std::uint64_t id, bool to_b, bytes frame) {
   auto& s = streams_.at(id);
-  const auto& [from, to] = to_b ? std::tie(s.a, s.b) : std::tie(s.b, s.a);
+  const auto& from = to_b ? s.a : s.b;
+  auto& to = to_b ? s.b : s.a;
+  if (to.awaits_large_frame) return;
+  if (links_[from.node][to.node].drops_large_frames && frame.size() > max_small_frame_bytes) {
+    to.awaits_large_frame = true;
+    return after(acknowledgement_timeout, [this, id] { break_stream(id, true, true, false); });
+  }
   auto r = draw(lane::frame, from.node, to.node);
   auto& last = to_b ? s.to_b : s.to_a;
   last = std::max(last + 1us, arrival(from.node, to.node, r));
