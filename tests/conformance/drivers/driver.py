@@ -340,13 +340,18 @@ def forget(_: object, r: Request) -> None:
     objects.pop(("loops", r.target), None)
 
 
+def tracked_objects() -> list[object]:
+    """Omits the tuples, without letting another thread run meanwhile. A reference to one that it is still building makes it fail."""
+    return list(itertools.filterfalse(tuple.__instancecheck__, itertools.chain.from_iterable(itertools.starmap(gc.get_objects, [()]))))
+
+
 def count_objects() -> dict[str, int]:
     """Follows references too, because the garbage collector lists only the objects that can form a cycle."""
-    for cache in gc.get_objects():
+    for cache in tracked_objects():
         if type(cache) is functools._lru_cache_wrapper and cache.cache_info().maxsize:
             cache.cache_clear()  # A bounded cache may still be filling.
     gc.collect()
-    pending = gc.get_objects()
+    pending = tracked_objects()
     counts: collections.Counter[str] = collections.Counter()
     seen = {id(Log.lines), id(async_ids), id(pending), id(counts)}
     for timer in pending:
