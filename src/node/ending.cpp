@@ -246,9 +246,10 @@ bool ending::hands_vote_on() {
   const auto& conf = all_.replica->core().conf();
   const auto leader = all_.replica->leader();
   // A joint configuration needs a majority of the old voters, too.
-  const auto is_needed = conf.joint() ? has_staying_voter : votes_can_move;
-  const bool waits = conf.is_voter(ctx_.self) && (leader != ctx_.self || conf.voters.size() > 1) &&
-                     is_needed(all_.leader.monitor.electable_members());
+  const auto& monitor = all_.leader.monitor;
+  const bool waits =
+      conf.is_voter(ctx_.self) && (leader != ctx_.self || conf.voters.size() > 1) &&
+      (conf.joint() ? has_staying_voter(monitor.replicas()) : votes_can_move(monitor.electable_members()));
   now_->led_by_others = waits ? now + next_leader_within : instant::min();
   // If all voters are stopping, this leader first moves the votes of the others.
   if (waits && !conf.joint() && leads_beside_staying_voter()) all_.leader.executor.hand_over();

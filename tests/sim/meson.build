@@ -214,6 +214,7 @@ foreach kept : [
   'runners_come_late',
   'slow_holder_fast_leader',
   'stalled_leader_leaves',
+  'standby_behind_black_hole',
   'voters_leave_one_after_another',
   'wiped_voter_comes_back',
   'zone_leaves_beside_full_standby',

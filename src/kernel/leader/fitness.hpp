@@ -27,7 +27,7 @@ inline bool keeps_up(const member_row& m) {
 /// A nearly full disk does not count here, because it still works, and because disks often fill together.
 inline bool is_caught_up(const member_row& m) { return keeps_up(m) && !m.is_disk_failing; }
 
-/// Nothing lasting keeps the member from a vote. A follower knows this too, from gossip.
+/// The member has not ruled itself out for a vote. A follower knows this too, from gossip.
 inline bool is_candidate(const member_row& m) { return !m.is_non_voter && !m.is_disk_failing; }
 
 /// The standby may receive a vote now.

@@ -33,7 +33,8 @@ vote_rank vote_order::rank(node_id id, const node_ids& other_voters) const {
   return {.declines = declines(id),
           .is_down = !is_up(id),
           .is_follower = id != table_.self,
-          .is_behind_or_stopping = !is_caught_up(table_[id]) || stops_or_has_stopped(table_[id]),
+          .is_stopping = stops_or_has_stopped(table_[id]),
+          .is_behind = !is_caught_up(table_[id]),
           .misplaced = misplaced(voters),
           .member = rank_member(id, std::ranges::count_if(other_voters, shares_zone))};
 }

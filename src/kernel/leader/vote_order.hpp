@@ -32,7 +32,7 @@ struct misplaced_votes {
 /// Orders the members that would place the votes equally well. These fields never cause a vote to move.
 struct member_rank {
   bool is_impaired;
-  bool is_new;       ///< It has not been alive for `stable_after`.
+  bool is_new;       ///< It has not been alive for `stable_after`, which is 10 s.
   bool is_inactive;  ///< It is passive, or has no session.
   std::ptrdiff_t others_in_zone;
   duration::rep distance;  ///< from the best leader, in steps of 4 ms; it is 0 unless all members have a zone
@@ -43,11 +43,12 @@ struct member_rank {
 
 /// A member's claim to one vote, given the members that have the other votes.
 struct vote_rank {
-  // These four only separate voters, because they are equal for all standbys that may get a vote.
+  // These five only separate voters, because they are equal for all standbys that may get a vote.
   bool declines;
   bool is_down;
   bool is_follower;  ///< The leader keeps its vote.
-  bool is_behind_or_stopping;
+  bool is_stopping;
+  bool is_behind;  ///< It is not caught up, or its disk is failing.
 
   misplaced_votes misplaced;  ///< if this member has the vote
   member_rank member;

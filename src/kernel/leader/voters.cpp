@@ -9,6 +9,7 @@
 #include <string_view>
 #include <utility>
 
+#include "kernel/leader/leaders.hpp"
 #include "kernel/leader/vote_order.hpp"
 
 namespace coterie::engine {
@@ -85,7 +86,7 @@ class selection {
   bool declines(node_id id) const { return order_.declines(id); }
   bool stays_up(node_id id) const { return is_up(id) && !stops_or_has_stopped(of(id)); }
   bool stops_now(node_id id) const { return is_up(id) && stops_or_has_stopped(of(id)); }
-  /// It has been down for the whole grace period. A *dead* member is lost, or has completed a graceful stop.
+  /// It has been down for the grace period of 30 s. A *dead* member is lost, or has completed a graceful stop.
   bool is_lost(node_id id) const {
     return order_.is_useless(id) || (!is_up(id) && of(id).silent_for >= rules_.dead_grace);
   }
@@ -94,7 +95,10 @@ class selection {
     return is_up(id) && !is_caught_up(of(id)) && of(id).behind_for >= rules_.dead_grace;
   }
   bool is_successor(node_id id) const { return is_among(plans_.successors, id); }
+  /// A standby that cannot carry the log keeps up briefly after each reconnect, and would soon lose its vote again. If
+  /// the leader cannot either, all members may be affected, and voters must still be replaced.
   bool is_ready(node_id id) const {
+    if (!can_carry_log(table_, id) && can_carry_log(table_, table_.self)) return false;
     return plans_.offers_vote || is_successor(id) ? may_take_sole_vote(of(id), plans_.readiness) : may_vote(of(id));
   }
 
@@ -132,15 +136,20 @@ class selection {
 
   /// Returns the followers whose vote would be better placed on that member. Unless `may_spread` is set, the move must
   /// do more than balance the zones.
-  node_ids donors_for(node_id recipient, bool may_spread) const {
+  node_ids donors_for(node_id recipient) const {
     const auto now = order_.misplaced(voters_);
-    if (now == misplaced_votes{}) return {};
+    if (now == misplaced_votes{} || !of(recipient).has_session) return {};
     return those_of(voters_, [&](node_id id) {
       const auto after = order_.misplaced(joined(without(voters_, {id}), {recipient}));
       const bool is_due =
-          may_spread || after.missing_in_lead_zone < now.missing_in_lead_zone || after.passive < now.passive;
+          plans_.may_spread || after.missing_in_lead_zone < now.missing_in_lead_zone || after.passive < now.passive;
       return id != table_.self && after < now && is_due;
     });
+  }
+
+  /// Returns the one of the donors that has the worst rank among those members.
+  node_id worst_of(const node_ids& donors, const node_ids& members) const {
+    return without(donors, order_.elect(without(members, donors), donors, donors.size() - 1)).front();
   }
 
   // ---- the rules. Each returns true if it has changed the voters. ----
@@ -168,9 +177,8 @@ class selection {
     for (const auto goes :
          {&selection::stops_now, &selection::is_dead, &selection::declines, &selection::is_far_behind}) {
       const auto may_go = [&](node_id id) { return (id != table_.self || declines(id)) && (this->*goes)(id); };
-      for (const auto id : those_of(kept, may_go)) {
-        if (kept.size() + ready.size() == voters_.size()) break;
-        std::erase(kept, id);
+      while (std::ranges::any_of(kept, may_go) && voters_.size() - kept.size() < ready.size()) {
+        std::erase(kept, worst_of(those_of(kept, may_go), joined(kept, ready)));
         next = order_.elect(kept, ready, voters_.size() - kept.size());
         if (change_to(next)) return true;
       }
@@ -209,11 +217,10 @@ class selection {
   void rebalance() {
     std::map<vote_rank, node_ids> outcomes;
     for (const auto id : standbys_) {
-      if (!is_ready(id) || !order_.is_stable(id) || !of(id).has_session) continue;
-      const auto donors = donors_for(id, plans_.may_spread);
-      if (donors.empty()) continue;
-      const auto voters = order_.elect(joined(without(voters_, donors), {id}), donors, donors.size() - 1);
-      outcomes[order_.rank(id, without(voters, {id}))] = voters;
+      const auto donors = donors_for(id);
+      if (donors.empty() || !is_ready(id) || !order_.is_stable(id)) continue;
+      const auto others = without(voters_, {worst_of(donors, joined(voters_, {id}))});
+      outcomes[order_.rank(id, others)] = joined(others, {id});
     }
     if (!outcomes.empty()) change_to(outcomes.begin()->second);
   }
@@ -223,12 +230,13 @@ class selection {
   /// Returns the candidates that would get a vote at once if they were standbys.
   std::set<node_id> awaited_among(const node_ids& candidates) const {
     std::set<node_id> awaited;
-    std::map<std::string_view, bool> helps;  // The answer is the same for all active members of a zone.
+    std::map<std::pair<std::string_view, bool>, bool> helps;  // The answer depends only on the zone and the activity.
     for (const auto id : candidates) {
       const auto& m = of(id);
-      if (!is_up(id) || !m.is_active) continue;
-      if (!helps.contains(m.zone)) helps[m.zone] = !donors_for(id, false).empty();
-      if (helps[m.zone]) awaited.insert(id);
+      if (!is_up(id) || !m.has_session) continue;
+      const auto [answer, is_new] = helps.try_emplace({m.zone, m.is_active});
+      if (is_new) answer->second = !donors_for(id).empty();
+      if (answer->second) awaited.insert(id);
     }
     return awaited;
   }

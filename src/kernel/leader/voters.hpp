@@ -26,8 +26,8 @@ inline constexpr std::size_t fewest_voters = 3;
 /// Returns the next configuration, or nothing if the current one, which must be committed and not joint, is right.
 ///
 /// These rules say how many votes change hands, and between which candidates. vote_order.hpp then chooses among those.
-/// Removed members lose their roles first. Only a standby that `may_vote` gets a vote. It must also be stable, unless a
-/// voter is stopping or it is a successor. The first rule that applies decides:
+/// Removed members lose their roles first. Only a standby that `may_vote` and `can_carry_log` gets a vote. It must also
+/// be stable, unless a voter is stopping or it is a successor. The first rule that applies decides:
 ///
 /// 1. Surplus voters become standbys, if there are more than `wanted_voters` allows for the electable members. With
 ///    fewer than three zones, a preferred zone of two or more members also limits them, so that it can be a majority.

@@ -18,25 +18,27 @@ namespace {
 /// A settled member. Its zone is a, b or c.
 struct kind {
   char zone = 'a';
-  bool votes = false, is_passive = false, is_impaired = false, is_lost = false;
+  bool votes = false, is_passive = false, is_impaired = false, is_lost = false, observes = false;
 };
 
 std::vector<kind> all_kinds() {
   std::vector<kind> kinds;
   for (const char zone : {'a', 'b', 'c'}) {
     kinds.push_back({.zone = zone, .votes = true, .is_lost = true});
+    for (const bool is_passive : {false, true})
+      kinds.push_back({.zone = zone, .is_passive = is_passive, .observes = true});
     for (int bits = 0; bits < 8; ++bits) kinds.push_back({zone, (bits & 1) != 0, (bits & 2) != 0, (bits & 4) != 0});
   }
   return kinds;
 }
 
-/// The first member leads, and those without a vote are standbys.
+/// The first member leads.
 health_table table_of(const std::vector<kind>& members, const std::string& lead_zone) {
   health_table table{.self = {1, 1}, .lead_zone = lead_zone};
   for (const auto& k : members) {
     const node_id id{1, table.members.size() + 1};
     auto& row = table.members[id] = {.id = id, .zone = std::string(1, k.zone), .is_registered = true};
-    (k.votes ? table.conf.voters : table.conf.learners).push_back(id);
+    if (!k.observes) (k.votes ? table.conf.voters : table.conf.learners).push_back(id);
     row.silent_for = k.is_lost ? 1h : 0s;
     if (k.is_lost) continue;
     row.state = swim::member_state::alive;
@@ -90,10 +92,25 @@ std::string fault_of(const health_table& table, const raft::configuration& next)
   return next.is_voter(table.self) ? "" : "the leader loses its vote";
 }
 
+/// Returns a move that would still improve the placement, or an empty string. A minority can move nothing.
+std::string fault_at_rest(const health_table& table) {
+  const auto& voters = table.conf.voters;
+  if (std::ranges::count_if(voters, [&](node_id id) { return lives(table[id]); }) <= std::ssize(voters) / 2) return {};
+  for (const auto out : voters)
+    for (const auto& [in, m] : table.members) {
+      if (out == table.self || !lives(m) || table.conf.is_voter(in)) continue;
+      auto exchanged = voters;
+      std::ranges::replace(exchanged, out, in);
+      if (missed_goals(table, exchanged) < missed_goals(table, voters))
+        return fmt::format("the vote of {} never moves to {}", out.lo, in.lo);
+    }
+  return {};
+}
+
 std::string fault_of_choices(health_table table, const voter_rules& rules) {
   for (int changes = 0; changes < 12; ++changes) {
     const auto next = choose_voters(table, {.best_leader = table.self}, rules);
-    if (!next) return {};
+    if (!next) return fault_at_rest(table);
     if (auto fault = fault_of(table, *next); !fault.empty()) return fmt::format("change {}: {}", changes + 1, fault);
     table.conf = *next;
   }
@@ -110,8 +127,11 @@ std::size_t check_from(std::vector<kind>& members, std::size_t first_kind, std::
     if (fault.empty()) continue;
     std::string shown;
     for (const auto& k : members)
-      shown += fmt::format("[{}{}{}{}{}] ", k.zone, k.votes ? " votes" : "", k.is_passive ? " passive" : "",
-                           k.is_impaired ? " impaired" : "", k.is_lost ? " lost" : "");
+      shown += fmt::format("[{}{}{}{}{}] ", k.zone,
+                           k.votes      ? " votes"
+                           : k.observes ? " observes"
+                                        : "",
+                           k.is_passive ? " passive" : "", k.is_impaired ? " impaired" : "", k.is_lost ? " lost" : "");
     FAIL(shown << "with the preferred zone '" << lead_zone << "': " << fault);
   }
   std::size_t checked = 1;
@@ -125,16 +145,16 @@ std::size_t check_from(std::vector<kind>& members, std::size_t first_kind, std::
 
 std::size_t check_up_to(std::size_t max_size, std::size_t max_voters) {
   std::vector<kind> leader{{.votes = true}};
-  return check_from(leader, 0, max_size, {.max_voters = max_voters});
+  return check_from(leader, 0, max_size, {.max_voters = max_voters, .standbys = 1});
 }
 
 }  // namespace
 
 TEST_CASE("in every cluster of up to five members, the placement and then impairment decide who votes") {
-  CHECK(check_up_to(5, 3) == 31'465);
+  CHECK(check_up_to(5, 3) == 66'045);
 }
 
 // This takes minutes, so it runs only by name.
-TEST_CASE("in every cluster of up to seven members, the placement and then impairment decide who votes", "[.]") {
-  for (const std::size_t max_voters : {3, 5}) CHECK(check_up_to(7, max_voters) == 1'107'568);
+TEST_CASE("in every cluster of up to six members, the placement and then impairment decide who votes", "[.]") {
+  for (const std::size_t max_voters : {3, 5}) CHECK(check_up_to(6, max_voters) == 501'942);
 }

@@ -212,7 +212,7 @@ TEST_CASE("one at a time of several dead ones") {
   auto members = fit_up_to(7);
   members[3] = dead(4, 60s);
   members[4] = dead(5, 60s);
-  CHECK(choose(conf({1, 2, 3, 4, 5}, {6, 7}), members) == conf({1, 2, 3, 5, 6}, {4, 7}));
+  CHECK(choose(conf({1, 2, 3, 4, 5}, {6, 7}), members) == conf({1, 2, 3, 4, 6}, {5, 7}));
 }
 
 TEST_CASE("the number of voters follows who lives") {
@@ -395,6 +395,33 @@ TEST_CASE("the only vote passes to a healthy successor before an impaired one") 
   CHECK(choose_voters(table_of(conf({1}, {2, 3}), n(1), members), plans, {1}) == conf({3}, {1, 2}));
 }
 
+TEST_CASE("a demotion keeps a voter that is behind before one that is stopping") {
+  auto members = fit_up_to(4);
+  members[1].stopping = true;
+  members[2].caught_up = false;
+  members[2].is_impaired = true;
+  CHECK(choose(conf({1, 2, 3, 4, 5}), members)->voters == ids({1, 3, 4}));
+}
+
+TEST_CASE("of two voters that are far behind, the order decides which one is replaced") {
+  std::vector members{fit(1, "x"), fit(2, "y"), fit(3, "z"), fit(4, "w")};
+  for (const auto i : {1, 2}) {
+    members[i].caught_up = false;
+    members[i].behind_for = 1min;
+  }
+  const std::uint64_t weak = GENERATE(2, 3);
+  SECTION("impaired") { members[weak - 1].is_impaired = true; }
+  SECTION("in the standby's zone") { members[3].zone = members[weak - 1].zone; }
+  CHECK(choose(conf({1, 2, 3}, {4}), members) == conf({1, 5 - weak, 4}, {weak}));
+}
+
+TEST_CASE("a third zone that joins late gets a vote") {
+  std::vector members{fit(1, "x"), fit(2, "x"), fit(3, "x"), fit(4, "y"),
+                      fit(5, "y"), fit(6, "y"), fit(7, "y"), fit(8, "z")};
+  members.back().active = GENERATE(true, false);
+  CHECK(settled(conf({1, 2, 3, 4, 5}, {6, 7}), members).voters == ids({1, 2, 4, 5, 8}));
+}
+
 TEST_CASE("two are kept ready, the others observe") {
   CHECK(choose(conf({1, 2, 3, 4, 5}), fit_up_to(9)) == conf({1, 2, 3, 4, 5}, {6, 7}));
   CHECK(choose(conf({1, 2, 3, 4, 5}, {6, 7, 8, 9}), fit_up_to(9)) == conf({1, 2, 3, 4, 5}, {6, 7}));
@@ -484,7 +511,7 @@ TEST_CASE("the preferred one of two zones gets the majority") {
 TEST_CASE("voters that stop together are replaced in one change") {
   auto members = fit_up_to(7);
   for (std::size_t i = 1; i < 5; ++i) members[i].stopping = true;
-  CHECK(choose(conf({1, 2, 3, 4, 5}, {6, 7}), members) == conf({1, 4, 5, 6, 7}, {2, 3}));
+  CHECK(choose(conf({1, 2, 3, 4, 5}, {6, 7}), members) == conf({1, 2, 3, 6, 7}, {4, 5}));
 }
 
 TEST_CASE("non-voters are neither voters nor standbys") {
