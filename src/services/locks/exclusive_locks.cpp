@@ -9,7 +9,6 @@ namespace coterie::engine {
 
 namespace {
 
-constexpr duration unused_grant_wait = 500ms;  // A try-lock waits this long for an unused grant, plus round trips.
 // An eviction can cause one more miss. It takes this many misses, so that a set of locks that is larger than the cache
 // does not keep evicting the grants that it needs next.
 constexpr unsigned misses_per_eviction = 16;
@@ -46,6 +45,7 @@ bool exclusive_locks::cancel(call_id id) {
   return true;
 }
 
+// This cancels the idle check, whose key in timers_ the hold needs next.
 void exclusive_locks::on_disconnected(const leased_hold& h) { end_caching(locks_.find(h.name)); }
 
 void exclusive_locks::on_released(const leased_hold& h, std::optional<std::uint64_t> last_fence) {
@@ -153,7 +153,7 @@ bool exclusive_locks::on_inquired(const lock_inquiries::finished& f) {
     refuse(id, held_error(it->first));
   } else {
     // Moving the grant takes one command from this node, and one from the node that has it.
-    const auto until = k_.ctx.now.steady + unused_grant_wait + 2 * k_.ctx.way_to_log + f.way;
+    const auto until = k_.ctx.now.steady + wait_limits::unused_grant + 2 * k_.ctx.way_to_log + f.way;
     it->second.queue.extend_try(p.at, until);
     timers_.set(id, p.timer, std::min(p.timer, until));
   }
@@ -196,6 +196,8 @@ void exclusive_locks::refuse_from(iterator it, arrival first, const failure& why
 }
 
 failure exclusive_locks::held_error(const std::string& name) const {
+  if (awaiting_renewal_.contains(name) && find(name)->granted() != nullptr && !find(name)->holder())
+    return no_renewal_for_lock(name);
   std::string owner = "another owner";
   if (const auto* r = common_.record(name); r != nullptr && r->holder)
     owner = fmt::format("the owner with fencing token {}", machine::fence_of(r->holder->grant));
@@ -228,6 +230,7 @@ void exclusive_locks::on_answer(const outbox::answered& a) {
     // If the request was executed after all, on_granted() returns its grant.
     const auto first = q.first_served_by(a.id);
     q.take_request(a.id);
+    // advance() submits again for the waiters that are not refused here, unless the grant serves them.
     const bool retries = a.what.code == errc::held || (a.failed_in_pause && q.has_blocking_waiters());
     const bool has_grant_for_all = q.granted() != nullptr && !q.granted()->is_contended();
     if (!retries && !has_grant_for_all) refuse_from(it, first, {a.what.code, a.what.text});

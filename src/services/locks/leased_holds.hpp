@@ -18,6 +18,7 @@
 //   notify() reaches the caller         expired                lost          lock_lost
 //
 // A drain changes no hold. A node that stops or becomes passive waits for its holders' deadlines, but not for delays.
+// If a stop times out first, the node leaves its session to expire.
 //
 // A released lock goes to the next waiter at once. The replicated state decides about the others: a broken lock is free
 // at once, and every lock of a session that has lapsed or was closed is free one full lock delay after the log has

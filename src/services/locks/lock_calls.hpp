@@ -7,10 +7,11 @@
 //
 // A caller is a waiter until the log has granted the lock and half of the session's lease is left. It is then a holder.
 // A waiter that is cancelled, times out or finds its node closed leaves nothing behind: its request is withdrawn, and
-// a grant that still arrives is returned at once, without a lock delay. A waiter survives a lapse of the session, and
-// joins the end of the replicated queue under the next one.
+// a grant that still arrives is returned at once, without a lock delay. A waiter survives a lapse of the session,
+// within its timeouts, and joins the end of the replicated queue under the next one.
 //
-// Notifications, refusals and timers are spread over turns. Only a lapse and a snapshot visit all locks in one turn.
+// Notifications, timers and the refusals of a closed node are spread over turns. A lapse and a snapshot visit all locks
+// in one turn, a renewal visits those that await it, and a failed request visits the waiters that it stood for.
 #pragma once
 
 #include <string_view>

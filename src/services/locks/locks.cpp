@@ -185,6 +185,7 @@ void lock_table::free(turn& t, map::iterator it, const registry& who, bool delay
     if (leaves(*l.holder)) l.holder.reset();
   } else {
     std::vector<lock_holder> others;
+    others.reserve(l.sharers.size());
     for (auto& h : l.sharers)
       if (!leaves(h)) others.push_back(std::move(h));
     l.sharers = std::move(others);

@@ -9,7 +9,6 @@ namespace coterie::engine {
 
 namespace {
 
-constexpr duration conflict_try_wait = 500ms;  // A try-lock waits this long for a retired grant, plus round trips.
 constexpr duration conflict_retry_delay = 20ms;
 
 }  // namespace
@@ -52,6 +51,8 @@ void shared_locks::submit(iterator it) {
   auto& [id, w] = *it;
   const auto now = k_.ctx.now.steady;
   forget_request(it);
+  inquiries_.erase(std::exchange(w.inquiry, {}));
+  w.conflict.reset();
   w.epoch = k_.session.epoch();
   const auto sent = k_.outbox.submit(this, w.command, now + w.limits.quorum);
   if (!sent) return refuse(it, sent.error());
@@ -81,15 +82,12 @@ void shared_locks::advance(iterator it, bool has_quorum) {
   }
   const bool is_same_session = w.epoch == k_.session.epoch();
   if (w.fence != 0 && is_same_session && hand_out(it)) return;
-  if (w.conflict && !w.inquiry) {
-    w.conflict.reset();
-    return submit(it);
-  }
-  if (!w.in_flight && !is_same_session) return submit(it);
+  if ((w.conflict && !w.inquiry) || (!w.in_flight && !is_same_session)) return submit(it);
   if (const auto next = w.limits.next_check(k_.ctx, has_quorum, static_cast<bool>(w.in_flight)))
     return timers_.set(id, w.timer, *next);
   withdraw(w);
   if (!has_quorum) return refuse(it, no_quorum_for_lock());
+  if (w.fence != 0) return refuse(it, no_renewal_for_lock(w.command.name));
   refuse(it,
          {errc::held, fmt::format("{0} is held by others: retry with a longer timeout, or see coterie lock show {0}",
                                   w.command.name)});
@@ -101,8 +99,8 @@ bool shared_locks::resolve_conflict(iterator it, const machine::answer& refusal)
   if (refusal.code != errc::bad_argument || w.command.permits == 0) return false;
   const auto now = k_.ctx.now.steady;
   // The refusal, the inquiry, the release of the grant and the next request follow one another.
-  const auto timeout =
-      w.command.try_only ? conflict_try_wait + 3 * k_.ctx.way_to_log + 2 * w.inquiry_round_trip : w.limits.quorum;
+  const auto timeout = w.command.try_only ? wait_limits::unused_grant + 3 * k_.ctx.way_to_log + 2 * w.inquiry_round_trip
+                                          : w.limits.quorum;
   if (now >= std::min(w.limits.until, w.limits.since + timeout)) return false;
   if (const auto* r = common_.record(w.command.name)) {
     const auto node = caching_node(k_.replica->machine(), r->name);
@@ -264,6 +262,7 @@ std::string_view shared_locks::violation() const {
   }
   for (const auto& [id, w] : waiters_) {
     if (w.in_flight && (w.seq || !in_flight_.contains(w.in_flight))) return "a shared request in flight is lost";
+    if (w.in_flight && w.conflict) return "a shared request is in flight although it awaits a retry";
     if (!timers_.contains(id, w.timer)) return "a waiter for a shared lock has no timer";
   }
   return holds_.violation();

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <string>
 
 #include "kernel/context.hpp"
 #include "services/locks/protocol.hpp"
@@ -13,6 +14,7 @@ inline bool is_try_lock(const wire::acquire_lock& a) { return a.wait && *a.wait 
 
 struct wait_limits {
   static constexpr duration check_period = 100ms;
+  static constexpr duration unused_grant = 500ms;  ///< A try-lock waits this long for such a grant, plus round trips.
   static constexpr std::chrono::milliseconds unlimited = 24h * 365 * 50;  ///< A longer wait could overflow the clock.
 
   wait_limits(const wire::acquire_lock& a, duration timeout, instant now)
@@ -38,6 +40,12 @@ inline failure no_quorum_for_lock() {
   return {errc::no_quorum,
           "this node had no contact with a majority of the voters while waiting: the lock was not acquired; see "
           "coterie status"};
+}
+
+/// The error of a wait that has timed out although the log has granted the lock.
+inline failure no_renewal_for_lock(const std::string& name) {
+  return {errc::held,
+          name + " was not acquired in time, because this node's lease awaits a renewal: retry with a longer timeout"};
 }
 
 }  // namespace coterie::engine

@@ -519,8 +519,25 @@ TEST_CASE("a wait times out while its grant awaits a renewal") {
   w.run(500ms);
   REQUIRE(w.answers(waiter).over);
   CHECK(refusal(w.answers(waiter).list.front()) == errc::held);
+  CHECK_THAT(reason(w.answers(waiter).list.front()), ContainsSubstring("lease awaits a renewal"));
   w.lose = nullptr;
   CHECK(w.granted(w.wait(*w.leader())));
+}
+
+TEST_CASE("a lapse during the inquiry about a permit's name leaves only one request") {
+  late_renewal_world w;
+  w.lose = [&, late = w.lose](std::size_t from, std::size_t to, const wire::peer_message& m) {
+    return holds_alternative<wire::lock_question>(m) || late(from, to, m);
+  };
+  const auto other = (w.follower + 1) % 3;
+  REQUIRE(is<wire::done>(w.release(other, w.fence(w.wait(other)))));
+  REQUIRE(w.run_until([&] { return w[w.follower].look().validity.steady - w.now().steady < 200ms; }));
+  const auto waiter = w.call(w.follower, wire::acquire_lock{"l", "", {}, false, true, 3});
+  w.run(50ms);
+  w.cut(w.follower);
+  REQUIRE(w.run_until([&] { return w.answers(waiter).over || !w[w.follower].violation().empty(); }));
+  REQUIRE(w[w.follower].violation().empty());
+  CHECK(refusal(w.answers(waiter).list.front()) == errc::no_quorum);
 }
 
 TEST_CASE("a waiter queues again if its grant is broken while it awaits a renewal") {
