@@ -120,12 +120,12 @@ void executor::place_leader(const health_table& table) {
   const auto move = damper_.look(ranking_, table.self, now);
   publish_reason(table, ranking_, move, damper_.holds(now), k_);
   if (!move.is_due || !k_.replica->leading() || table.are_voters_changing || k_.ctx.end != end_wanted::none) return;
+  if (handicap_of(table, table.self) != handicap::none) return;  // That is left to relieve().
   if (!transfer(table[move.better], move.why)) return;
   damper_.on_attempt(now);
   k_.ctx.stats.add("leader.moves");
-  const auto why = move.why == motive::unfit
-                       ? "this node is passive, stopping, unable to store new data or cut off from a member"
-                       : fmt::format("it {}", advantage_of_successor(move.why));
+  const auto why = move.why == motive::unfit ? "this node is passive, stopping or cut off from a member"
+                                             : fmt::format("it {}", advantage_of_successor(move.why));
   k_.ctx.log(log_level::info, fmt::format("transferring leadership to {}, because {}", table[move.better].name, why));
 }
 

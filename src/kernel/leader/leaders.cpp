@@ -162,7 +162,9 @@ std::vector<node_id> fallback_leaders(const health_table& table, const std::vect
   auto voters = table.conf.members();
   std::erase_if(voters, [&, own = handicap_of(table, table.self)](node_id id) {
     if (id == table.self || !table.conf.is_voter(id)) return true;
-    return !is_stopping && !(lives(table[id]) && handicap_of(table, id) < own);
+    const auto theirs = handicap_of(table, id);
+    const bool is_better = theirs != own && (theirs == handicap::none || own == handicap::links_and_disk);
+    return !is_stopping && !(lives(table[id]) && is_better);
   });
   std::ranges::stable_sort(voters, {}, [&](node_id id) {
     return std::tuple(!lives(table[id]), handicap_of(table, id), std::ranges::find(ranking, id, &lead_candidate::id));

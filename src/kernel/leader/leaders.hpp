@@ -29,13 +29,13 @@ bool can_carry_log(const health_table&, node_id member);
 /// leader.
 std::vector<lead_candidate> rank_leaders(const health_table&);
 
-/// What keeps a voter from doing a leader's work, from the least to the most serious. A leader that cannot store new
-/// data refuses it, whereas one that cannot carry the log costs healthy members their sessions.
+/// What keeps a voter from doing a leader's work. A leader that cannot store new data refuses it, whereas one that
+/// cannot carry the log stalls at large writes, which costs healthy members their sessions.
 enum class handicap : std::uint8_t { none, disk, links, links_and_disk };
 handicap handicap_of(const health_table&, node_id voter);
 
 /// Returns the voters that a leader which must go tries, in order. Eligibility only decides that order. A stopping
-/// leader takes any voter. Any other leader takes only living voters with a lesser handicap than its own.
+/// leader takes any voter. Any other leader takes only living voters that lack one of its handicaps and add none.
 std::vector<node_id> fallback_leaders(const health_table&, const std::vector<lead_candidate>& ranking,
                                       bool is_stopping);
 

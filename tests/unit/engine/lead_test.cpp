@@ -166,6 +166,20 @@ TEST_CASE("disks that keep filling and emptying move the leader once each, and t
   CHECK(term() - first_term <= 5);
 }
 
+TEST_CASE("the first handover of a calm cluster counts for the backoff") {
+  led_world w;
+  w.run(30s + GENERATE(0ms, 300ms, 600ms));
+  w.tell(w.leader, engine::disk_space{true});
+  REQUIRE(w.run_until([&] { return w.nodes::leader() && w.nodes::leader() != w.leader; }, 2s));
+  CHECK(w.counted(w.leader, "disk.handed_over") == 1);
+  w.tell(w.leader, engine::disk_space{false});
+  for (const auto i : {w.other, w.third}) w.tell(i, engine::disk_space{true});
+  REQUIRE(w.run_until([&] { return w.nodes::leader() == w.leader; }, 5s));
+  w.tell(w.leader, engine::disk_space{true});
+  w.tell(w.other, engine::disk_space{false});
+  CHECK(!w.run_until([&] { return w.nodes::leader() != w.leader; }, 10s));
+}
+
 TEST_CASE("a leader that loses large frames hands over at once, unless all voters lose them") {
   led_world w;
   const bool affects_all = GENERATE(false, true);

@@ -83,8 +83,10 @@ bool prefers_carriers(const health_table& table, const std::set<node_id>& carrie
   const auto relief = fallback_leaders(table, ranking, false);
   if (std::ranges::any_of(ranking, [&](const auto& x) { return x.is_eligible && !carries(x.id); })) return false;
   if (!std::ranges::is_partitioned(fallback_leaders(table, ranking, true), carries)) return false;
-  if (!carries(a) && !carriers.empty()) return !relief.empty() && carries(relief.front());
-  // Only its disk can make this leader go, and never to a voter with worse links.
+  // A leader with room never makes the cluster refuse new data.
+  const auto helps = [&](node_id id) { return carries(id) && (can_store(table[id]) || !can_store(table[a])); };
+  if (!carries(a) && std::ranges::any_of(carriers, helps)) return !relief.empty() && helps(relief.front());
+  // Otherwise, only its disk can make this leader go, and never to a voter with worse links.
   return can_store(table[a]) ? relief.empty() : !carries(a) || std::ranges::all_of(relief, carries);
 }
 
