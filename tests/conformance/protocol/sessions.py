@@ -88,6 +88,41 @@ def silent_address(node: ScriptedNode) -> None:
     silent.wait_closed(stalled)
 
 
+@rule("Renew the session", "A refusal does not end the session while the retry at an earlier address is under way",
+      {code: code for code in ("session_ended", "no_token")})
+def foreign_address(node: ScriptedNode, code: str) -> None:
+    *slow, foreign = others = [node.another() for _ in range(4)]  # A pause can make the failover pass one slow address.
+    node.grant["ttl_ms"] = 600
+    for other in others:
+        for route in (OPEN, PUT, RENEW):
+            other.on(route, refuse("no_quorum"))
+    client = node.connect(*others)
+    client.put(key="k", value="")
+    for other in slow:
+        other.on(RENEW, stall)
+    earlier = len(foreign.seen(RENEW))
+    foreign.on(RENEW, refuse(code))
+    node.on(RENEW, refuse("no_quorum"))
+    foreign.wait(RENEW, count=earlier + 1)
+    for reply in (refuse("no_quorum"), node.renew):
+        node.on(RENEW, reply)
+        count = len(node.seen(RENEW)) + 3
+        eventually(lambda: len(node.seen(RENEW)) >= count or any(one.seen(CLOSE) for one in (node, *others)))
+    client.put(key="later", value="")
+    equal((node.distinct(PUT, "handle"), foreign.seen(PUT, name="later")), (["h1"], []))
+
+
+@rule("Renew the session", "A refusal ends the session once the failover has passed a silent address")
+def ended_behind_silence(node: ScriptedNode) -> None:
+    silent, last = node.another(), node.another()
+    node.grant["ttl_ms"] = 600
+    silent.on(RENEW, hold)
+    last.on(RENEW, refuse("session_ended"))
+    node.on(RENEW, refuse("no_quorum"))
+    node.connect(silent, last, session_ttl=4).begin("put", key="k", value="")
+    eventually(lambda: any(one.seen(CLOSE) for one in (node, silent, last)))
+
+
 @rule("Renew the session", "Renewals use one address while it confirms them, and stay with the one that has ended a failover", timing=True)
 def one_address(node: ScriptedNode) -> None:
     second, third = node.another(), node.another()

@@ -27,6 +27,13 @@ const DRAIN_WAIT_MS = 5;
 const HEARTBEAT = { background: true, singleAttempt: true, timeoutMs: Infinity };
 /** Distinguishes the ticket of an overdue notice from that of its run. */
 const NOTICE_BIT = 1n << 63n;
+/** These errors end a session. */
+const REFUSALS = ["session_ended", "no_token"] as const;
+
+interface CallOptions extends Omit<Course, "kind"> {
+  /** The caller decides whether a refusal ends the session. */
+  keepsSession?: boolean;
+}
 
 export interface Grant {
   /** The log index at which the session was opened. */
@@ -141,7 +148,7 @@ export class Session {
     this.#validUntil = sentAt + grant.validMs;
     this.#writtenIndex = grant.id;
     this.#watchClock();
-    this.#keepRenewing(sentAt).catch(ignore);
+    this.#keepRenewing(sentAt).catch((error: unknown) => { this.lapse(messageOf(error), error); });
   }
 
   get id(): number {
@@ -315,7 +322,7 @@ export class Session {
   }
 
   /** Sends a request that has no sequence number, and returns its JSON response. */
-  async call<T>(request: JsonRequest, course: Omit<Course, "kind">): Promise<T> {
+  async call<T>(request: JsonRequest, course: CallOptions): Promise<T> {
     const scope = new Scope(course.signal, this.ended);
     try {
       const { json } = await this.transport.persist(
@@ -328,7 +335,7 @@ export class Session {
       );
       return json as T;
     } catch (error) {
-      if (hasCode(error, "session_ended", "no_token")) this.lapse(error.message, error);
+      if (!course.keepsSession && hasCode(error, ...REFUSALS)) this.lapse(error.message, error);
       throw error;
     } finally {
       scope.leave();
@@ -336,12 +343,12 @@ export class Session {
   }
 
   /** Makes one attempt to renew the session, and returns whether the responding node is active. */
-  async renew(endpoint?: Endpoint, streak?: FailureStreak, signal?: Signal): Promise<boolean> {
+  async renew(endpoint?: Endpoint, options?: CallOptions): Promise<boolean> {
     const sentAt = leaseTime();
     const body = toJson({ process: this.#process });
     const renewal = await this.call<State & { validMs: number }>(
       { method: "POST", path: "session/renew", body, hasOwnConnection: true, returns: ["validMs"] },
-      { endpoint, streak, signal, ...HEARTBEAT },
+      { ...options, endpoint, ...HEARTBEAT },
     );
     this.#accept(renewal);
     if (!this.#isPolling) this.hasQuorum = renewal.nodeActive;
@@ -403,7 +410,7 @@ export class Session {
     }
   }
 
-  /** Returns the time at which a confirmed renewal was sent, or `undefined` after a backoff. */
+  /** Returns when a confirmed renewal was sent, or `undefined` after a backoff. Throws refusals. */
   async #tryToRenew(
     endpoint: Endpoint | undefined,
     streak: FailureStreak,
@@ -411,29 +418,45 @@ export class Session {
   ): Promise<number | undefined> {
     const sentAt = leaseTime();
     try {
-      await this.renew(endpoint, streak, signal);
+      await this.renew(endpoint, { streak, signal, keepsSession: true });
       return sentAt;
-    } catch {
+    } catch (error) {
       signal.throwIfAborted();
+      if (hasCode(error, ...REFUSALS)) throw error;
       if (!this.#isPolling) this.hasQuorum = false;
       await this.#backOff(signal);
       return undefined;
     }
   }
 
-  /** Retries at each address independently, so that a silent node delays no other. */
+  /**
+   * Retries at each address independently, so that a silent node delays no other. An address may
+   * lead to another cluster, so its refusal counts only once it is the first.
+   */
   async #renewAnywhere(streak: FailureStreak): Promise<number> {
-    const { endpoints, addresses } = this.transport;
-    const first = endpoints.indexOf(addresses.preferred);
+    const { endpoints, addresses, attemptMs } = this.transport;
+    const start = endpoints.indexOf(addresses.preferred);
     const retries = new Scope(this.ended);
+    const refusals = new Map<number, unknown>();
+    let first = 0;
     try {
       return await Promise.race(endpoints.map(async (endpoint, index) => {
-        const rank = (index - first + endpoints.length) % endpoints.length;
-        await pause(rank * Math.min(this.#grant.ttlMs / 32, 250), retries, { background: true });
-        let sentAt: number | undefined;
-        while (sentAt === undefined) sentAt = await this.#tryToRenew(endpoint, streak, retries);
-        addresses.prefer(endpoint);
-        return sentAt;
+        const rank = (index - start + endpoints.length) % endpoints.length;
+        await pause(rank * attemptMs / 8, retries, { background: true });
+        for (;;) {
+          const isFirst = rank === first;
+          const sentAt = await this.#tryToRenew(endpoint, streak, retries).catch((why: unknown) => {
+            if (rank === first) throw why;
+            refusals.set(rank, why);
+            return new Promise<never>(ignore);
+          });
+          if (sentAt !== undefined) {
+            addresses.prefer(endpoint);
+            return sentAt;
+          }
+          if (isFirst) first = (rank + 1) % endpoints.length;
+          if (refusals.has(first)) throw refusals.get(first);
+        }
       }));
     } finally {
       retries.abort();

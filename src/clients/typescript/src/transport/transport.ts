@@ -147,6 +147,11 @@ export class Transport {
     return this.#closed;
   }
 
+  /** How long a node may be silent in a first attempt. */
+  get attemptMs(): number {
+    return this.#patienceAfter(0);
+  }
+
   /** Makes later calls, and those that are queued for this node, go to the next one. */
   avoid(endpoint: Endpoint, cause?: unknown): void {
     if (this.addresses.preferred === endpoint) this.addresses.prefer(this.after(endpoint));
@@ -269,7 +274,7 @@ export class Transport {
    * says that no call or feed depends on it, so the process may be about to exit.
    */
   async probe(endpoint: Endpoint, request: Request, isIdle: boolean): Promise<unknown> {
-    const ms = this.#patienceAfter(0);
+    const ms = this.attemptMs;
     const connectMs = isIdle ? Math.min(ms, IDLE_CONNECT_MS) : ms;
     const limits = { leftMs: ms, connectMs, silenceMs: ms };
     const attempt = { ...limits, signal: this.closed, background: true, isRetryable: true };

@@ -190,15 +190,19 @@ class Session:
         while not self.is_close_confirmed:
             await self._try_to_close(tries)
 
-    async def renew_at(self, node: Node) -> bool:
+    async def renew_at(self, node: Node, *, may_lapse: bool = True) -> bool:
         """Makes one attempt to renew the session, and returns whether the node is active."""
         sent = lease_clock()
         request = Request("POST", "session/renew", body=encoded({"process": self._process}),
                           path=Path.ALONE)
         try:
-            state = (await self._attempt(node, request, self.transport.attempt_time)).json
-        except Error:
+            reply = await self.transport.attempt(node, self.signed(request),
+                                                 self.transport.attempt_time)
+            state = reply.json
+        except Error as error:
             self.has_quorum &= self.is_polling
+            if may_lapse:
+                self._on_error(error)
             raise
         if not self.is_polling:
             self.has_quorum = state["node_active"]
@@ -217,24 +221,46 @@ class Session:
             await self._renewal_bell.until(lambda: self._is_renewal_requested,
                                            self._renewed + self._renewal_period - lease_clock())
             self._is_renewal_requested = False
-            node, tries = self.transport.node, Tries(self.transport, math.inf, urgent=True)
-            self.check_valid()
-            try:
-                await self.renew_at(node)
-                continue
-            except Error as error:
-                await self._back_off(node, error, tries)
-            await self._renew_anywhere(tries)
+            tries = Tries(self.transport, math.inf, urgent=True)
+            if not await self._try_to_renew(self.transport.node, tries, may_lapse=True):
+                await self._renew_anywhere(tries)
+
+    async def _try_to_renew(self, node: Node, tries: Tries, *, may_lapse: bool) -> bool:
+        """Returns False after a backoff. Raises a refusal that no retry at this node can change."""
+        self.check_valid()
+        try:
+            await self.renew_at(node, may_lapse=may_lapse)
+            return True
+        except Error as error:
+            if error.code == "session_ended":
+                raise
+            await self._back_off(node, error, tries)
+            return False
 
     async def _renew_anywhere(self, tries: Tries) -> None:
-        """Retries at each address independently, so that a silent node delays no other."""
-        async def retry_at(node: Node, delay: float) -> None:
-            await asyncio.sleep(delay)
-            await self._insist(self.renew_at, tries, node)
-            self.transport.node = node
+        """Retries at each address independently, so that a silent node delays no other.
 
-        retries = [self.runtime.spawn(retry_at(node, rank * self.transport.attempt_time / 8))
-                   for rank, node in enumerate(self.transport.rotation())]
+        An address may lead to another cluster, so its refusal counts only once it is the first.
+        """
+        nodes, first, moved = self.transport.rotation(), 0, Bell()
+
+        async def retry_at(rank: int) -> None:
+            nonlocal first
+            await asyncio.sleep(rank * self.transport.attempt_time / 8)
+            try:
+                while True:
+                    is_first = rank == first
+                    if await self._try_to_renew(nodes[rank], tries, may_lapse=is_first):
+                        break
+                    if is_first:
+                        first = (rank + 1) % len(nodes)
+                        moved.ring()
+            except Error:
+                await moved.until(lambda: rank == first)
+                raise
+            self.transport.node = nodes[rank]
+
+        retries = [self.runtime.spawn(retry_at(rank)) for rank in range(len(nodes))]
         try:
             for retry in (await asyncio.wait(retries, return_when=asyncio.FIRST_COMPLETED))[0]:
                 retry.result()
@@ -242,13 +268,13 @@ class Session:
             for retry in retries:
                 retry.cancel()
 
-    async def _insist(self, attempt: Callable[[Node], Awaitable[T]], tries: Tries | None = None,
-                      only_at: Node | None = None) -> T:
+    async def _insist(self, attempt: Callable[[Node], Awaitable[T]],
+                      tries: Tries | None = None) -> T:
         """Retries a request that is no write, by default for as long as the session is valid."""
         tries = tries or Tries(self.transport, math.inf, urgent=True)
         while True:
             self.check_valid()
-            node = only_at or self.transport.node
+            node = self.transport.node
             try:
                 return await attempt(node)
             except Error as error:

@@ -14,6 +14,7 @@ import coterie.internal.transport.Retrier;
 import coterie.internal.transport.Transport;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashSet;
@@ -43,7 +44,10 @@ public final class Session {
   private final long ttl;
   private final WriteWindow window;
   private final Renewal renewal;
-  /** After the renewal has failed, each address has its own, so that a silent one delays none. */
+  /**
+   * After the renewal has failed, each address has its own, so that a silent one delays none. An
+   * address may lead to another cluster, so its refusal counts only once it is the first here.
+   */
   private final List<Renewal> retries = new ArrayList<>();
   private final Poll poll;
   private final Loop.Timer expiry;
@@ -285,6 +289,8 @@ public final class Session {
 
   private final class Renewal extends Retrier {
     private long sentAt;
+    private boolean wasSentAsFirst;
+    private Failure refusal;
 
     Renewal(Transport transport, Address only) {
       super(transport, only);
@@ -300,6 +306,7 @@ public final class Session {
     protected void attempt() {
       if (checkValidity()) {
         isRenewing = true;
+        wasSentAsFirst = retries.indexOf(this) == 0;
         sentAt = Clock.now();
         send(renewRequest(), transport.options().attemptTimeout());
       }
@@ -326,6 +333,10 @@ public final class Session {
 
     @Override
     protected void onError(Failure failure) {
+      if (failure.is("session_ended") && retries.indexOf(this) > 0) {
+        refusal = failure;
+        return;
+      }
       renewalError = failure.error();
       hasQuorum = poll.running && hasQuorum;
       if (lapsesAfter(failure)) {
@@ -338,6 +349,12 @@ public final class Session {
       } else if (!failure.is("limit")) {
         // Behind a load balancer, only a new connection can reach another node.
         transport.dropConnections(only);
+      }
+      if (wasSentAsFirst) {
+        Collections.rotate(retries, -1);
+        if (retries.get(0).refusal != null) {
+          lapse(retries.get(0).refusal.error());
+        }
       }
     }
   }
