@@ -148,7 +148,7 @@ class building {
 
 // ---- from a snapshot file: the answers of a node, frame by frame, as they came -------------------------------------
 
-result<wire::snapshot_page> read_page(std::ifstream& in, const std::string& name) {
+result<wire::snapshot_page> read_page(std::ifstream& in, const std::string& name, bool is_first) {
   const auto offset = static_cast<std::int64_t>(in.tellg());  // A pipe has none.
   const auto where = offset < 0 ? "" : fmt::format(" at byte {}", offset);
   const auto bad = [&](const std::string& why) {
@@ -158,7 +158,11 @@ result<wire::snapshot_page> read_page(std::ifstream& in, const std::string& name
   std::array<std::byte, wire::header_size> head{};
   if (!in.read(reinterpret_cast<char*>(head.data()), head.size())) return bad("unexpected end of file");
   const auto h = wire::parse_header(head);
-  if (!h) return bad(h.error().message);
+  if (!h && is_first)
+    return fail(
+        errc::bad_argument,
+        name + " is not a coterie snapshot: if it is compressed or in an archive, decompress or extract it first");
+  if (!h) return bad("damaged header");
   bytes body(h->body_size());
   if (!in.read(reinterpret_cast<char*>(body.data()), static_cast<std::streamsize>(body.size())))
     return bad("unexpected end of file");
@@ -176,7 +180,7 @@ result<restored> from_snapshot(const std::filesystem::path& file, const new_home
     return fail(
         errc::bad_argument,
         fmt::format("{} cannot be read: check that it exists and that you have permission to read it", file.string()));
-  auto page = read_page(in, file.string());
+  auto page = read_page(in, file.string(), true);
   if (!page) return tl::unexpected(page.error());
   const auto first = *page;
   auto home = building::begin(o);
@@ -187,7 +191,7 @@ result<restored> from_snapshot(const std::filesystem::path& file, const new_home
                   fmt::format("{} is made of parts of different snapshots: use another copy", file.string()));
     if (auto ok = home->add(page->items); !ok) return tl::unexpected(ok.error());
     if (!page->more) break;
-    page = read_page(in, file.string());
+    page = read_page(in, file.string(), false);
     if (!page) return tl::unexpected(page.error());
   }
   if (in.peek() != std::ifstream::traits_type::eof())

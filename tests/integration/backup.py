@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The state of a cluster as a file, and new clusters: from that file, and from one member's directory when the others are lost."""
 
+import gzip
 import os
 import pathlib
 import shutil
@@ -106,6 +107,9 @@ def main():
                 bad.write_bytes(content)
                 status, _, err = new.run("x", "cluster", "restore", str(bad), "--data", str(new_home / "x"), "--name", "x", "--bind", at)
                 check(f"one that is {what} is refused", status == 1 and "bad.snapshot" in err, (status, err))
+            bad.write_bytes(gzip.compress(data, 1))
+            status, _, err = new.run("x", "cluster", "restore", str(bad), "--data", str(new_home / "x"), "--name", "x", "--bind", at)
+            check("a compressed one is refused with the remedy", status == 1 and "decompress" in err and "peer" not in err, (status, err))
             status, _, err = new.run("x", "cluster", "restore", str(file), "--data", str(new_home / "x"), "--name", "x" * 256, "--bind", at)
             check("a name that could not be read back is refused", status != 0 and "more than 255 bytes" in err, (status, err))
             try:
