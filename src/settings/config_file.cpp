@@ -72,7 +72,27 @@ texts texts_in(const file_entry& e) {
   e.wrong(" must be a list of strings, e.g. [\"a\", \"b\"]");
 }
 
-runner_table runner_in(const file_entry& e, const config_source& source) {
+/// Reads a table of strings with any keys. A table with a header extends to the next one, so it also takes the settings
+/// that were appended to the file.
+pairs open_table_in(const file_entry& e, texts& warnings) {
+  const auto& table = *e.value.as_table();
+  pairs all;
+  for (const auto& [k, v] : table) {
+    const file_entry item{v, e.file, std::string(k.str())};
+    auto name = item.key;
+    std::ranges::replace(name, '_', '-');
+    if (!table.is_inline() && find(name) != nullptr) {
+      const auto misplaced =
+          fmt::format(" is below [{}], so it is not read as a setting: move it above the first table", e.key);
+      if (!v.is_string()) item.wrong(misplaced);
+      warnings.push_back(item.described() + misplaced + ", or write this table inline if it belongs there");
+    }
+    all.emplace(item.key, text_in({v, e.file, e.key}));
+  }
+  return all;
+}
+
+runner_table runner_in(const file_entry& e, const config_source& source, texts& warnings) {
   const auto* t = e.value.as_table();
   if (t == nullptr) e.wrong(fmt::format(" must be a table, e.g. [{}]", e.key));
   runner_table r;
@@ -94,9 +114,10 @@ runner_table runner_in(const file_entry& e, const config_source& source) {
       r.grace = duration_in(x);
     } else if (key == "env") {
       if (!v.is_table()) x.wrong(" must be a table, e.g. env = {TARGET = \"/srv\"}");
-      for (const auto& [ek, ev] : *v.as_table())
-        r.environment.emplace_back(std::string(ek.str()), text_in({ev, e.file, x.key}));
+      const auto variables = open_table_in(x, warnings);
+      r.environment.assign(variables.begin(), variables.end());
     } else {
+      if (find(key) != nullptr) x.wrong(" is not an option of a runner: move this setting above the first table");
       x.unknown({"command", "user", "directory", "timeout", "grace", "env"});
     }
   }
@@ -122,11 +143,9 @@ bool switch_in(const file_entry& e, const setting& s, values& o) {
   return (other != nullptr && e.value.is_string()) || flag_in(e);
 }
 
-pairs pairs_in(const file_entry& e, const setting& s) {
+pairs pairs_in(const file_entry& e, const setting& s, texts& warnings) {
   if (!e.value.is_table()) e.wrong(fmt::format(" must be a table, e.g. {} = {}", s.name, s.example));
-  pairs all;
-  for (const auto& [k, x] : *e.value.as_table()) all.emplace(std::string(k.str()), text_in({x, e.file, e.key}));
-  return all;
+  return open_table_in(e, warnings);
 }
 
 void apply_entry(values& o, const file_entry& e) {
@@ -144,7 +163,7 @@ void apply_entry(values& o, const file_entry& e) {
                  [&](std::string& to) { to = word_in(e, *s); },
                  [&](std::filesystem::path& to) { to = expand_home(text_in(e)); },
                  [&](texts& to) { to = texts_in(e); },
-                 [&](pairs& to) { to = pairs_in(e, *s); },
+                 [&](pairs& to) { to = pairs_in(e, *s, o.warnings); },
              });
   if (const auto valid = check(*s, o, e.described()); !valid) throw config_error{valid.error().message, false};
   if (s->where == member(&values::key_file)) o.key_data.reset();
@@ -167,7 +186,7 @@ config_contents apply_document(values& to, const toml::table& document, const co
       if (!v.is_table()) e.wrong(" must be a table, e.g. [runner.backup]");
       for (const auto& [name, r] : *v.as_table()) {
         const std::string n(name.str());
-        contents.runners[n] = runner_in({r, source.file, "runner." + n}, source);
+        contents.runners[n] = runner_in({r, source.file, "runner." + n}, source, to.warnings);
         contents.sources["runner." + n] = place(r);
       }
     } else if (std::ranges::count(source.overridden, setting_name) == 0) {
