@@ -144,7 +144,9 @@ constexpr setting rows[] = {
     {"passive", &values::start_passive, any, membership_heading, "",
      "Start in passive mode: the node does not hold locks, run jobs or process queue entries until you run 'coterie "
      "activate'",
-     "", "A node that was passivated restarts passive even without this setting."},
+     "",
+     "A node also restarts passive after 'coterie passivate'. An embedding application chooses that when it passivates "
+     "its node."},
     {"drain-delay", &values::gate_delay, range{0, 60'000}, membership_heading, "",
      "Give load balancers this long to notice that the node is being drained. During this time, the node fails its "
      "readiness check but still accepts requests",

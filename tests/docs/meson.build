@@ -6,6 +6,7 @@ if is_variable('coterie_command')
   docs_environment = {'COTERIE': coterie_command.full_path(), 'LIBCOTERIE': libcoterie.full_path()}
   test('docs_references', files('references.py'), suite: 'docs', env: docs_environment, depends: coterie_command, timeout: 300)
   test('docs_run_a_cluster', files('run_a_cluster.py'), suite: 'docs', env: docs_environment, depends: coterie_command, timeout: 480)
+  test('long_docs_generated_client', files('generated_client.py'), suite: 'long', env: docs_environment, depends: coterie_command, timeout: 0)
   foreach page : ['README.md', 'docs/tutorial/first-cluster.md', 'docs/tutorial/python-worker.md', 'docs/tutorial/embed-in-cpp.md']
     test('docs_' + fs.stem(page).underscorify().to_lower(), files('run_page.py'),
       args: meson.project_source_root() / page,
