@@ -43,12 +43,20 @@ bool send_fully(int fd, std::string_view data) {
   return data.empty();
 }
 
-/// The dashboard shows the detail of `not_allowed`.
+/// This stands in for the dashboard, which only the node can serve.
+constexpr std::string_view waiting_page =
+    R"(<!doctype html><html lang="en"><meta name="color-scheme" content="light dark"><title>coterie</title>)"
+    R"(<link rel="icon" href="data:,"><body style="font-family: system-ui"><h1>The node is not running</h1>)"
+    "<p>The dashboard returns when the node does.<script>setTimeout(() => location.reload(), 1000)</script>";
+
+void send_response(int fd, std::string_view status, std::string_view type, std::string_view body) {
+  send_fully(fd, fmt::format("HTTP/1.1 {}\r\nContent-Type: {}\r\nContent-Length: {}\r\nConnection: close\r\n\r\n{}",
+                             status, type, body.size(), body));
+}
+
+/// The dashboard shows the detail.
 void send_problem(int fd, std::string_view status, const char* code, const char* detail) {
-  const auto body = json{{"code", code}, {"detail", detail}}.dump();
-  send_fully(fd, fmt::format("HTTP/1.1 {}\r\nContent-Type: application/problem+json\r\nContent-Length: {}\r\n"
-                             "Connection: close\r\n\r\n{}",
-                             status, body.size(), body));
+  send_response(fd, status, "application/problem+json", json{{"code", code}, {"detail", detail}}.dump());
 }
 
 // Comparing hashes takes a time that reveals nothing about the token.
@@ -97,6 +105,8 @@ void relay_request(const owned_socket& browser, const std::filesystem::path& api
   auto request = read_allowed_request(browser.fd, token);
   if (!request) return;
   const owned_socket node(connect_to(api_socket));
+  if (node.fd < 0 && request->target() == "/")
+    return send_response(browser.fd, "502 Bad Gateway", "text/html; charset=utf-8", waiting_page);
   if (node.fd < 0) return send_problem(browser.fd, "502 Bad Gateway", "unavailable", "the node is not running");
   // The node may refuse a request before it has read all of it.
   send_fully(node.fd, as_only_request(std::move(*request)));
