@@ -93,7 +93,7 @@ def gossip_only_node(folder: pathlib.Path) -> None:
             stack.callback(process.terminate)
             return process
 
-        start("run", "--gossip-only", "--name", "g", "--bind", "127.0.0.1:0")
+        node = start("run", "--gossip-only", "--name", "g", "--bind", "127.0.0.1:0")
         api_socket = eventually(lambda: next(folder.rglob("*.api"), None))
         command = start("--node", api_socket.with_suffix(".sock"), "--timeout", CLI_TIMEOUT, "dashboard", "--no-browser")
         assert command.stdout
@@ -103,6 +103,10 @@ def gossip_only_node(folder: pathlib.Path) -> None:
         ui.shows("without the token, the page says where it is", "#more", "open the whole address")
         ui.browser.open(url)
         ui.shows("a gossip-only node has a dashboard", "#verdict", "g is alive")
+        node.terminate()
+        node.wait()
+        page = exchange(urllib.parse.urlsplit(url).port, "GET / HTTP/1.1\r\n\r\n")
+        check("without the node, a reload gets a page that waits for it", "text/html" in page and "The node is not running" in page, page)
 
 
 if __name__ == "__main__":

@@ -78,6 +78,7 @@ scripts = [
   'rejoin.py',
   'replace.py',
   'replaced_cluster.py',
+  'web_actions.py',
   'web_details.py',
   'web_page.py',
 ]
@@ -110,6 +111,8 @@ if scripts.length() > 0 and is_variable('coterie_command')
     test('long_' + fs.stem(script), files(script), suite: 'long', env: {'COTERIE': coterie_command.full_path()},
       depends: coterie_command, is_parallel: false, timeout: 1800)
   endforeach
+  test('long_web_actions', files('web_actions.py'), args: '--long', suite: 'long',
+    env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 900)
   foreach script : timing_scripts
     test('timing_' + fs.stem(script), files(script), args: script in scripts ? '--timing' : [], suite: 'timing',
       env: {'COTERIE': coterie_command.full_path()}, depends: [coterie_command, coterie_bench], kwargs: alone)

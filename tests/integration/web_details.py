@@ -1,45 +1,23 @@
 #!/usr/bin/env python3
-"""The dashboard's detail views in Chromium, behind nginx with the configuration of docs/how-to/dashboard.md."""
+"""The dashboard's detail views in Chromium, behind nginx with TLS and the configuration of docs/how-to/dashboard.md."""
 
 import contextlib
 import json
 import pathlib
 import re
-import socket
-import subprocess
 import sys
 
 from api import door
 from nodes import check, cluster, eventually, finish, same, workspace
 from page import browser, mock
 from page.operator_ui import operator_ui
+from page.tls_site import make_certificate, nginx
 from ports import free_ports
-from proxies import find_balancers
 
-MANUAL = pathlib.Path(__file__).resolve().parents[2] / "docs/how-to/dashboard.md"
 MARKUP = mock.EVIL
 ERROR = "550 mailbox unavailable"
 IDS = ".entries tbody th"
 RUNNER = f"[runner.report]\ncommand = {json.dumps(['sh', '-c', 'echo $0; echo disk full >&2; exit 3', MARKUP])}\n"
-
-
-@contextlib.contextmanager
-def nginx(folder, port, api_port):
-    programs, environment = find_balancers(folder)
-    location = re.search(r"```nginx\n(.*?)```", MANUAL.read_text(), re.S)[1].replace("127.0.0.1:7420", f"127.0.0.1:{api_port}")
-    paths = "".join(f"{kind}_temp_path {folder}/t;" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
-    (folder / "nginx.conf").write_text(f"daemon off; master_process off; pid {folder}/pid; events {{}} "
-                                       f"http {{ access_log off; {paths} server {{ listen 127.0.0.1:{port}; {location} }} }}")
-
-    def listens():
-        with socket.socket() as s:
-            return s.connect_ex(("127.0.0.1", port)) == 0
-    with subprocess.Popen([programs["nginx"], "-e", "stderr", "-c", folder / "nginx.conf"], env=environment) as process:
-        try:
-            check("nginx starts", eventually(listens))
-            yield f"http://127.0.0.1:{port}/coterie/"
-        finally:
-            process.kill()
 
 
 def add(api, queue, entries):
@@ -141,7 +119,7 @@ def bulk_actions(ui, api):
     ui.click("Delete queue")
     ui.shows("the next question includes it", "dialog", "its 1 502 entries")
     ui.confirm("later")
-    ui.shows("a deleted queue is reported", "[role=alert]", "there is no queue 'later'")
+    ui.shows("a deleted queue is reported", "body:not(.detail) #done", ["later is deleted"])
 
 
 def dead_letters(ui: operator_ui, api: door) -> None:
@@ -210,7 +188,7 @@ def payloads(ui, api):
     same("the copy has the same message", entries[3]["message"], entries[0]["message"])
     ui.click("Purge")
     ui.confirm(queue)
-    ui.shows("one entry is purged", "[role=alert]", f"has no entry {first}")
+    ui.shows("one entry is purged, and its queue is shown", "#view h2, #done", [queue, f"Entry {first} purged"])
     same("the others remain", len(api("GET", f"entries/{queue}").body["items"]), 3)
 
 
@@ -273,7 +251,7 @@ def keys_and_search(ui, api):
     ui.shows("its new value appears", "pre", ["2"])
     ui.click("Delete key")
     ui.confirm("app/cart/050")
-    ui.shows("an unchanged key is deleted", "[role=alert]", "there is no key")
+    ui.shows("an unchanged key is deleted, and its folder is shown", "#view h2, #done", ["app/cart/", "app/cart/050 is deleted"])
     api.must("PUT", f"values/?a#b%+ {MARKUP}", "3")
     ui.click("Keys", ".bar")
     ui.click("?a#b%+")
@@ -293,9 +271,7 @@ def read_role(ui, api):
     ui.click("Stay signed in", "#door")
     ui.submit("#token", api("POST", "tokens/reader", {"role": "read"}).body["token"])
     ui.shows("a link survives signing in", "pre", [MARKUP])
-    ui.browser.events.clear()
-    ui.browser.call("Page.reload")
-    eventually(lambda: ui.browser.call("Page.enable") == {} and any(e["method"] == "Page.loadEventFired" for e in ui.browser.events))
+    ui.reload()
     for view, text in (("key/app/shop-banner", MARKUP), ("job/shop.report", "disk full"), ("lock/shop.deploy", "Fencing token"),
                        ("instance/shop/web-1", "Opened"), ("queue/mail", '{"order":')):
         ui.go(f"/{view}")
@@ -320,7 +296,7 @@ def administration(ui, token):
     ui.go("/job/shop.report")
     ui.click("Delete job")
     ui.confirm("shop.report")
-    ui.shows("a job is deleted", "[role=alert]", "there is no job")
+    ui.shows("a job is deleted", "body:not(.detail) #done", ["shop.report is deleted"])
 
 
 def check_console(ui):
@@ -349,7 +325,8 @@ def main():
             sys.exit(77)
         folder = pathlib.Path(stack.enter_context(workspace()))
         proxy_port, api_port = free_ports(2)
-        address = stack.enter_context(nginx(folder, proxy_port, api_port))
+        make_certificate(folder, ui.browser)
+        stack.enter_context(nginx(folder, proxy_port, api_port))
         (folder / "node.toml").write_text(RUNNER)
         nodes = cluster(folder, "a", folder / "node.toml")
         stack.callback(nodes.end)
@@ -358,7 +335,7 @@ def main():
         api = door(folder / "a/api.sock")
         token = api("POST", "tokens/admin", {"role": "operate"}).body["token"]
         ui.browser.look(1400)
-        ui.browser.open(address.rstrip("/"))
+        ui.browser.open(f"https://127.0.0.1:{proxy_port}/coterie")
         ui.submit("#token", token)
         for case in (failing_entry, bulk_actions, dead_letters, payloads, jobs, locks_and_instances, keys_and_search, read_role):
             case(ui, api)

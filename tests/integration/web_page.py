@@ -58,7 +58,7 @@ def any_cluster(b, address, what):
     request = urllib.request.Request(urllib.parse.urljoin(address, "v1/cluster"), headers={"Authorization": f"Bearer {token}"})
     with urllib.request.urlopen(request, timeout=TIMEOUT) as answer:
         said = json.load(answer)
-    names = {" ".join(m["name"].split()) for m in said["members"]}
+    names = {" ".join(m["name"].replace("\u202e", r"\u202e").split()) for m in said["members"]}
     shown = {" ".join(n.split()) for n in rows(b, "members")}
     check(f"{what}: it shows those that the node knows", shown == names if len(names) <= 16 else len(shown) == 16 and shown < names, shown ^ names)
     check(f"{what}: each section has its heading", b.run("[...document.querySelectorAll('h2')].map(h => h.textContent)") ==
@@ -129,6 +129,51 @@ def attention(b: browser.browser, at: str) -> None:
         same(f"a {what} links to its instance", [t for t in targets(b, where) if t.startswith("#/instance/")], ["#/instance/store%2Fweb-1"])
 
 
+def widths(b: browser.browser, server: mock.mock) -> None:
+    """The widths are those on each side of the style sheets' breakpoints, and of the ranges between them."""
+    headline = "the queue shop.invoices.for.the.northern.region has an entry that has been ready for 190 s"
+    server.document = {**mock.calm(time.time(), server.start), "caller_role": "operate", "conditions": [mock.condition("queue_slow", headline, "wait")]}
+    show(b, f"{server.address}/given/")
+    same("a long headline is not cut", text(b, "#verdict"), headline)
+    for width in (320, 700, 701, 770, 900, 901, 1101, 1160, 1279, 1280, 1351):
+        b.look(width)
+        same(f"names have room and the timeline's labels are apart at {width} pixels", b.run("""{
+            const all = selector => [...document.querySelectorAll(selector)], box = e => e.getBoundingClientRect();
+            [...all('.rows tbody th').filter(e => box(e).width < 100),
+             ...all('.tick').filter((e, i, ticks) => i > 0 && box(ticks[i - 1]).right + 4 > box(e).left)].map(e => e.innerText) }"""), [])
+
+
+def scrolling(b: browser.browser, at: str) -> None:
+    ui = operator_ui(b)
+    show(b, f"{at}/calm/#queues", 1400, 500)
+    top = b.run("document.querySelector('#queues').getBoundingClientRect().top")
+    check("a link to a section leads there once it has loaded", 0 < top < 100, top)
+    place = b.run("scrollBy(0, 150), scrollY")
+    eventually(lambda: b.run("history.state?.top") == place)
+    ui.reload()
+    check("a reload returns to the same place", eventually(lambda: b.run("scrollY") == place))
+    ui.go("/unknown")
+    ui.shows("a view starts at the top", "#view", "There is no such view")
+    b.run("history.back()")
+    check("going back returns to the same place", eventually(lambda: b.run("scrollY") == place))
+
+
+def restarted(b: browser.browser, server: mock.mock) -> None:
+    """A node that restarts repeats events with other indexes, and learns of a leader that was elected long ago."""
+    ui, now = operator_ui(b), time.time()
+
+    def report(boot: int, *events: dict[str, str]) -> None:
+        numbered = [{"index": i + 1, "time": mock.text(now - 60 + 10 * boot + i), **e} for i, e in enumerate(events)]
+        server.document = {**mock.calm(now, server.start), "boot": boot, "events": numbered}
+    failed, leader = {"kind": "member.failed", "node": "c"}, {"kind": "leader.changed", "leader": "b", "term": "4"}
+    report(1, {**leader, "leader": "c", "term": "3"}, leader, failed)
+    show(b, f"{server.address}/given/")
+    check("an election that the node saw has its time", "term 4, for " in text(b, "#facts"), text(b, "#facts"))
+    report(2, failed, leader)
+    ui.shows("after a restart, each event is listed once", "#events li div", ["b is the leader in term 4", "c failed"])
+    check("the restart is not shown as an election", "term 4 " in text(b, "#facts") and not ui.texts(".lane .flag"), text(b, "#facts"))
+
+
 def killed(b, server):
     server.start = time.time()
     show(b, f"{server.address}/killed/")
@@ -173,6 +218,9 @@ def silent(b, server):
     check("a node that is gone is named", eventually(lambda: text(b, "#verdict") == "a is not responding"))
     check("with the time of its last word", text(b, "#more").startswith("Since ") and "no connection" in text(b, "#more"), text(b, "#more"))
     check("what it said stays, in grey", len(rows(b, "members")) == 5 and "grayscale" in b.run("getComputedStyle(document.querySelector('main')).filter"))
+    b.run("scrollTo(0, 1e6)")
+    check("the bottom of the page says so too", text(b, "#outdated").startswith("a has not responded for ")
+          and b.run("document.querySelector('#outdated').getBoundingClientRect().top") > 0, text(b, "#outdated"))
     asked = server.asked
     check("it is asked again", eventually(lambda: server.asked > asked + 1))
     server.silent = False
@@ -340,12 +388,15 @@ def main():
             any_cluster(b, sys.argv[1], "this cluster")
             return finish()
         size = len(mock.page())
-        check("the page has less than 110 KB", size < 110_000, size)
+        check("the page has less than 125 KB", size < 125_000, size)
         server = mock.mock()
         for name in mock.CLUSTERS:
             any_cluster(b, f"{server.address}/{name}/", name)
         calm(b, server.address)
         attention(b, server.address)
+        widths(b, server)
+        scrolling(b, server.address)
+        restarted(b, server)
         killed(b, server)
         broken_links(b, server.address)
         stopped_member(b, server)

@@ -1,17 +1,18 @@
 // Polls the cluster's status, switches between the overview and the detail views, and handles input.
-import {act, trackDisplacement} from './core/actions.js';
+import {act, explainWithheld, trackDisplacement} from './core/actions.js';
 import {authorized, isProblem, setToken, token} from './core/api.js';
 import {closeDialog} from './core/dialog.js';
-import {$, h, put} from './core/dom.js';
+import {$, h, name, put} from './core/dom.js';
 import {lasts, list, time} from './core/format.js';
 import {queryString, readRoute, route} from './core/routes.js';
+import {aimScroll, finishScroll} from './core/scroll.js';
 import {choice, heardAt, memory, open, remember, reportTrouble, resetState, said, trouble} from './core/state.js';
 import {drawEvents} from './overview/events.js';
 import {drawJobs} from './overview/jobs.js';
 import {drawMembers} from './overview/members.js';
 import {drawCaches, drawInstances, drawJournals, drawLocks, drawQueues} from './overview/services.js';
 import {drawFacts, drawTop, present} from './overview/summary.js';
-import {drawView, loadView, resetView, viewData} from './views/current.js';
+import {drawView, leaveIfDeleted, loadView, outdatedFor, resetView, viewData} from './views/current.js';
 import {stopBulkChange} from './views/entry_actions.js';
 
 /// Discards the token and everything that was read with it, and shows the sign-in form.
@@ -21,13 +22,20 @@ function signOut(why) {
   closeDialog();
   resetState();
   resetView();
-  for (const e of document.querySelectorAll('section, #facts, #warnings, #done')) e.replaceChildren();
+  for (const e of document.querySelectorAll('section, #facts, #warnings, #done, #outdated, #withheld')) e.replaceChildren();
   document.body.classList.remove('healthy');
   $('warnings').hidden = $('sign-out').hidden = true;
   put('verdict', 'This node requires an API token');
   put('more', why ? h('span.bad', null, why) : ['To create one: ', h('code', null, 'coterie token add NAME --role operate')]);
   $('door').hidden = false;
   $('token').focus();
+}
+
+/// Says that the page shows old data, in a place that is visible however far it is scrolled.
+function drawOutdated() {
+  const age = outdatedFor();
+  if (trouble) put('outdated', h('span.bad', null, name(said.node), ` has not responded for ${lasts(performance.now() - heardAt)}`));
+  else put('outdated', age !== null && [`Not refreshed for ${lasts(age)}`, h('button.act', {id: 'refresh'}, 'Refresh')]);
 }
 
 function draw() {
@@ -44,6 +52,7 @@ function draw() {
   const events = [...memory.events.values()].sort((a, b) => time(a.time) - time(b.time) || a.index - b.index);
   trackDisplacement(() => {
     drawTop(said, members, events);
+    drawOutdated();
     if (route.kind) return drawView();
     drawFacts(said, members, events);
     drawMembers(said, list(said.members));
@@ -54,6 +63,8 @@ function draw() {
     drawCaches(said);
     drawInstances(said);
     drawEvents(events);
+    put('withheld', explainWithheld());
+    finishScroll();
   });
 }
 
@@ -62,9 +73,10 @@ async function fetchStatus() {
   const invalid = {why: 'the response is not a valid cluster status'};
   try {
     const response = await fetch('v1/cluster', {cache: 'no-store', headers: authorized(), signal: AbortSignal.timeout(3000)});
-    if (isProblem(response) && [401, 403].includes(response.status)) {
+    if (isProblem(response)) {
       const {code, detail} = await response.json();
-      return {denied: true, why: (token || code === 'not_allowed') && detail};
+      if (code === 'no_token') return {denied: true, why: token && 'The token is not valid. It is mistyped or incomplete, has expired, or was removed.'};
+      return {denied: response.status === 403, why: detail};
     }
     if (!response.ok) return {why: `HTTP status ${response.status} ${response.statusText}`};
     const status = await response.json();
@@ -112,6 +124,7 @@ function navigate() {
   readRoute();
   const sameSubject = previous.kind === route.kind && previous.name === route.name;
   closeDialog();
+  aimScroll(!route.kind ? location.hash.slice(1) : sameSubject ? null : 0);
   resetView(sameSubject);
   document.body.classList.toggle('detail', route.kind !== '');
   $('skip').hidden = route.kind !== '';
@@ -119,14 +132,12 @@ function navigate() {
   loadView();
   draw();
   for (const form of $('view').querySelectorAll('form')) form.reset();
-  if (!sameSubject) window.scrollTo(0, 0);
-  if (!route.kind) $(location.hash.slice(1))?.scrollIntoView();
-  else if (said && !$('view').contains(document.activeElement)) $('view').focus({preventScroll: true});
+  if (route.kind && said && !$('view').contains(document.activeElement)) $('view').focus({preventScroll: true});
 }
 
-const buttonHandlers = {'sign-out': signOut, stop: stopBulkChange, dismiss: () => put('done')};
+const buttonHandlers = {'sign-out': signOut, stop: stopBulkChange, dismiss: () => put('done'), refresh: () => loadView().then(draw)};
 
-document.addEventListener('click', async e => {
+document.addEventListener('click', e => {
   const button = e.target.closest?.('button');
   if (!button) return;
   buttonHandlers[button.id]?.();
@@ -134,10 +145,9 @@ document.addEventListener('click', async e => {
   if (setting) choice[setting] = setting === 'span' ? +value : value;
   if (id && !open.delete(id)) open.add(id);
   if (setting || id) draw();
-  if (button.dataset.act && await act(button, viewData)) {
-    pollStatus();
-    loadView();
-  }
+  const origin = route;
+  const refresh = hasSucceeded => Promise.all([pollStatus(), loadView().then(() => hasSucceeded && route === origin && leaveIfDeleted())]);
+  if (button.dataset.act) act(button, viewData, {redraw: draw, refresh});
 });
 
 // A form whose action is a view puts its fields into the URL, so every search and filter can be linked.

@@ -22,7 +22,7 @@ class operator_ui:
 
     def use(self, selector, label, script):
         script = f"""{{ const e = [...document.querySelectorAll({json.dumps(selector)})]
-            .find(e => e.checkVisibility() && e.textContent.replace(/\\s+/g, ' ').trim().startsWith({json.dumps(label)}));
+            .find(e => e.checkVisibility() && !e.ariaDisabled && e.textContent.replace(/\\s+/g, ' ').trim().startsWith({json.dumps(label)}));
             if (e) {{ {script} }} Boolean(e) || document.body?.innerText }}"""
         eventually(lambda: self.browser.run(script), lambda found: found is True, closely=True)
 
@@ -33,6 +33,31 @@ class operator_ui:
     def click(self, label, within="main"):
         self.use(f"{within} :is(a, button, label)", label, "e.click()")
         self.settle()
+
+    def point_at(self, label: str, within: str = "main") -> dict[str, float]:
+        """Scrolls to an element, moves the mouse over it, and returns its position."""
+        self.browser.call("Input.dispatchMouseEvent", type="mouseMoved", x=0, y=0)
+        self.use(f"{within} :is(a, button)", label, """e.scrollIntoView({block: 'center'}); const [r] = e.getClientRects();
+            window.place = {x: r.x + r.width / 2, y: r.y + r.height / 2}""")
+        place = self.browser.run("place")
+        self.browser.call("Input.dispatchMouseEvent", type="mouseMoved", **place)
+        return place
+
+    def click_with_mouse(self, label: str, within: str = "main", count: int = 1) -> None:
+        """Clicks whatever lies on top of an element. A `count` of 2 is the second half of a double click."""
+        place = self.point_at(label, within)
+        for kind in ("mousePressed", "mouseReleased"):
+            self.browser.call("Input.dispatchMouseEvent", type=kind, button="left", clickCount=count, **place)
+        self.browser.call("Input.dispatchMouseEvent", type="mouseMoved", x=0, y=0)
+        self.settle()
+
+    def reload(self) -> None:
+        self.browser.events.clear()
+        self.browser.call("Page.reload")
+        self.wait_for_load()
+
+    def wait_for_load(self) -> None:
+        eventually(lambda: self.browser.call("Page.enable") == {} and any(e["method"] == "Page.loadEventFired" for e in self.browser.events), closely=True)
 
     def type(self, selector, text):
         self.use(selector, "", "e.focus(); e.select()")

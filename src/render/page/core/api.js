@@ -26,11 +26,12 @@ export const authorized = () => ({Authorization: `Bearer ${token}`});
 /// Keeps an integer as a string if a JavaScript number would round it.
 const keepDigits = (_, value, context) => (Number.isInteger(value) && !Number.isSafeInteger(value) ? context?.source ?? value : value);
 
+/// Sends a string as it is, and any other body as JSON.
 /// Returns the response's JSON. Throws an error with a readable message and, if the node sent one, a `code`.
 export async function request(method, path, query = {}, {body, headers, signal} = {}) {
   const caveat = method === 'GET' ? '' : ', so the change may or may not have been applied';
   const response = await fetch(`v1/${path}${queryString(query)}`, {
-    method, body: body && JSON.stringify(body), cache: 'no-store', headers: {...authorized(), ...headers},
+    method, body: typeof body === 'object' ? JSON.stringify(body) : body, cache: 'no-store', headers: {...authorized(), ...headers},
     signal: AbortSignal.any([AbortSignal.timeout(30000), signal].filter(Boolean)),
   }).catch(cause => {
     throw new Error(`the node did not respond${caveat}`, {cause});

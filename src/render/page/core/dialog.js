@@ -1,7 +1,9 @@
 // Modal dialogs for input and confirmation.
 import {h} from './dom.js';
+import {escaped} from './text.js';
 
 export const field = (label, attributes) => h('label.field', null, h('span', null, label), h('input', {autocomplete: 'off', ...attributes}));
+export const textArea = (value = '') => Object.assign(h('textarea', {rows: 10, spellcheck: 'false', autocapitalize: 'off'}), {value});
 export const checkbox = (label, key, checked = false) => h('label', null, h('input', {type: 'checkbox', name: key, value: 'true', checked}), ' ', label);
 
 /// Shows a form and passes its values to `submit`, whose errors are shown in the dialog so that no input is lost.
@@ -15,7 +17,7 @@ export function showDialog(title, content, {submit = values => values, requiredN
     destructive && field(['To confirm, type ', h('code', null, requiredName)], {name: 'confirmation', autofocus: true, autocapitalize: 'off'}),
     error, h('div.toolbar', null, accept, dismiss));
   const dialog = h('dialog', {'aria-label': title}, form);
-  if (destructive) form.addEventListener('input', () => { accept.disabled = form.elements.confirmation.value !== requiredName; });
+  if (destructive) form.addEventListener('input', () => { accept.disabled = escaped(form.elements.confirmation.value) !== escaped(requiredName); });
   dismiss.addEventListener('click', () => dialog.close());
   document.body.append(dialog);
   dialog.showModal();
@@ -27,13 +29,14 @@ export function showDialog(title, content, {submit = values => values, requiredN
     });
     form.addEventListener('submit', async e => {
       e.preventDefault();
+      if (pending) return;
       accept.disabled = true;
       try {
         pending = submit(Object.fromEntries(new FormData(form)));
         await pending;
         dialog.close();
       } catch (failure) {
-        [pending, error.textContent, accept.disabled] = [null, failure.message, false];
+        [pending, error.textContent, accept.disabled] = [null, escaped(failure.message), false];
       }
     });
   });

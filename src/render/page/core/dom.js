@@ -1,9 +1,16 @@
-// Creates and updates elements. Strings always become text, never markup.
+// Creates and updates elements. Strings always become text, never markup, and show their unprintable characters.
+import {escapedParts, unprintable} from './text.js';
 
 export const $ = id => document.getElementById(id);
 
 // Said once more, for tables that are laid out as something else on phones.
 const roles = {table: 'table', thead: 'rowgroup', tbody: 'rowgroup', tr: 'row', th: 'columnheader', td: 'cell'};
+
+/// Marks the escape sequences in a string, unless they are so many that their elements would slow the page down.
+function withEscapes(text) {
+  const parts = escapedParts(text);
+  return parts.length > 4000 ? parts.join('') : parts.map((part, i) => (i % 2 ? h('span.escape', null, part) : part));
+}
 
 export function h(what, attributes, ...children) {
   const [tag, ...classes] = what.split('.');
@@ -14,7 +21,7 @@ export function h(what, attributes, ...children) {
     if (k === 'style') Object.assign(e.style, v);
     else if (v != null && v !== false) e.setAttribute(k, v);
   }
-  e.append(...children.flat(9).filter(c => c != null && c !== false));
+  e.append(...children.flat(9).filter(c => c != null && c !== false).flatMap(c => (typeof c === 'string' && unprintable.test(c) ? withEscapes(c) : c)));
   return e;
 }
 

@@ -17,9 +17,15 @@ export const instanceOrNode = (instance, node) =>
 /// The current view. Its `kind` is empty on the overview.
 export let route = {kind: '', name: '', query: {}};
 
+/// The collection that lists the objects of each kind of view.
+const collections = new Map(Object.entries({
+  queue: 'queues', entry: 'queues', job: 'jobs', lock: 'locks', journal: 'journals', instance: 'instances', key: 'keys'}));
+
+/// A link that lacks its object's name leads to the list of such objects.
 export function readRoute() {
   const [, kind = '', subject = '', query = ''] = /^#\/([^/?]*)\/?([^?]*)(.*)/.exec(location.hash) ?? [];
   route = {kind, name: subject, query: Object.fromEntries(new URLSearchParams(query))};
+  if (!subject && collections.has(kind)) route = {kind: 'search', name: '', query: {in: collections.get(kind)}};
   try {
     route.name = decodeURIComponent(subject);
   } catch {

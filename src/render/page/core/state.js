@@ -37,8 +37,22 @@ function keep(map, items, key, when, most) {
   for (const [k] of oldest.slice(0, map.size - most)) map.delete(k);
 }
 
+/// Returns the changes of leader that the node saw happen. When it starts or regains contact, it only learns who leads.
+export function electionsIn(events) {
+  let last = null;
+  return events.filter(e => {
+    if (e.kind === 'node.state' && e.state === 'joining' && e.before === 'active') last = {isCutOff: true};
+    if (e.kind !== 'leader.changed') return false;
+    const isElection = last && !last.isCutOff && e.leader && e.term !== last.term;
+    last = e.leader ? e : last ?? {};
+    return isElection;
+  });
+}
+
 export function remember(d) {
   if (said && said.cluster_id !== d.cluster_id) resetState();
+  // A node that restarts numbers its events again, and repeats those of the log.
+  if (said?.node_id !== d.node_id || said?.boot !== d.boot) memory.events.clear();
   // Between what is remembered and what the node still tells there may be runs that nobody saw.
   const starts = runs => runs.map(r => time(r.scheduled)).filter(t => t > 0);
   if (list(d.runs).length >= 300 && Math.min(...starts(d.runs)) - Math.max(...starts([...memory.runs.values()])) > 10000) memory.runs.clear();

@@ -3,7 +3,7 @@ import {$, h, put} from './dom.js';
 import {list, number} from './format.js';
 import {choice, open} from './state.js';
 
-const narrow = matchMedia('(max-width: 1100px)').matches;
+const narrow = matchMedia('(max-width: 1279px)').matches;
 export const few = {members: narrow ? 8 : 16, links: 6, jobs: 12, queues: 12, locks: 10, journals: 12, consumers: 12, caches: 12, instances: 12,
   events: narrow ? 6 : 30, subjects: narrow ? 2 : 4, warnings: narrow ? 2 : 4};
 

@@ -66,5 +66,6 @@ export function drawEvents(events) {
     h('div', null, h(`span.${tone_of(e)}`, null, Object.hasOwn(tell, e.kind) ? tell[e.kind](e) : [h('b', null, e.kind), ' ', fields(e)]),
       detail(e) && h('span.cut.dim', {title: detail(e)}, detail(e))));
   put('events', head('Events', null, buttons('events', 'Event filter', {serious: 'Cluster', all: 'All'})),
-    shown.length ? h('ol', null, shown.map(row)) : h('p.none', null, 'There are no events yet.'), more('events', wanted.length));
+    shown.length ? h('ol', null, shown.map(row)) : h('p.none', null, 'There are no events yet.'), more('events', wanted.length),
+    h('p.note', null, 'As observed by ', name(said.node), '. When a node starts, it reports the existing members and the leader as new.'));
 }

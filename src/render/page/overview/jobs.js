@@ -3,7 +3,7 @@ import {acts} from '../core/actions.js';
 import {cut, h, put} from '../core/dom.js';
 import {at, full, lasts, list, many, number, time, took} from '../core/format.js';
 import {href, instanceOrNode, link} from '../core/routes.js';
-import {choice, memory, open} from '../core/state.js';
+import {choice, electionsIn, memory, open} from '../core/state.js';
 import {buttons, choose, first, head, left_out, more, none, table, total} from '../core/tables.js';
 import {gone} from './summary.js';
 
@@ -22,7 +22,7 @@ function nextTimes(job, until, least) {
   const first = time(job.next), words = /^every ([\w. ]+)$/.exec(job.schedule ?? '')?.[1] ?? '';
   const stated = [...words.matchAll(/(\S+) (\S+)/g)].reduce((sum, [, n, u]) => sum + n * units[u], 0);
   const period = Math.abs(first - time(job.last) - stated) < 1000 ? stated : 0;  // The text may be rounded.
-  const all = Number.isNaN(first) ? [] : [first];
+  const all = job.paused || Number.isNaN(first) ? [] : [first];
   while (period >= least && all.length && all.at(-1) + period <= until) all.push(all.at(-1) + period);
   return all;
 }
@@ -51,6 +51,9 @@ function lane(now, span, runs, running, next, flags, since) {
 export const outcomes = {success: 'good', failed: 'bad', lost: 'warn', aborted: 'warn', skipped: 'dim', unavailable: 'dim'};
 export const known = o => (Object.hasOwn(outcomes, o) ? o : 'skipped');
 
+/// Returns the reason why a job will not start at its next time, in the words of `coterie job show`, or null.
+export const holdUp = j => (j.paused ? 'paused' : j.waiting ? 'waiting' : null);
+
 export function drawJobs(d, members, events) {
   const now = time(d.time), jobs = list(d.jobs?.shown), runs = [...memory.runs.values()];
   const running = jobs.flatMap(j => list(j.running).map(r => ({...r, job: j.id})));
@@ -61,11 +64,11 @@ export function drawJobs(d, members, events) {
   if (!choice.span && jobs.length) choice.span = usualSpan(jobs, now - since);
   if (!choice.rows) choice.rows = total(d.jobs) > jobs.length ? 'node' : 'job';
   const span = choice.span || 600000, least = span / 40;
-  const flags = events.filter(e => ['leader.changed', 'member.unreachable'].includes(e.kind) && e.leader !== '')
+  const flags = [...electionsIn(events), ...events.filter(e => e.kind === 'member.unreachable')]
     .map(e => ({time: e.time, title: `${full(e.time)}: ${e.leader ? `${e.leader} became the leader` : `${e.node} became unreachable`}`}));
   const text = spans[span], half = lasts(span / 2);
   const ticks = h('th.lane', {scope: 'col'}, h('span.unseen', null, 'Runs'), h('span', {'aria-hidden': 'true'},
-    [`${text} ago`, `${half} ago`, 'now', `in ${half}`].map((t, i) => h('i.tick', {style: {left: `${i * 100 / 3}%`}}, t))));
+    [[`${text} ago`, 0], ['now', 2], [`in ${half}`, 3]].map(([t, thirds]) => h('i.tick', {style: {left: `${thirds * 100 / 3}%`}}, t))));
   const by_job = j => {
     const mine = runs.filter(r => r.job === j.id), due = time(j.next) - now;
     const last = list(j.running).length ? h('span.busy', null, 'running') : h(`span.${outcomes[known(j.last_outcome)]}`, null, j.last_outcome ?? '–');
@@ -75,7 +78,7 @@ export function drawJobs(d, members, events) {
       h('td', null, owner),
       h('td.word', {title: full(j.last)}, j.last_outcome === 'failed' ? h('a', {href: href('job', j.id)}, last) : last),
       h('td.lane', null, lane(now, span, mine, running.filter(r => r.job === j.id), nextTimes(j, now + span / 2, least), flags, since)),
-      h('td.number.main', {title: full(j.next)}, j.paused ? 'paused' : Number.isNaN(due) ? '–' : due < 1000 ? 'now' : `in ${lasts(due)}`));
+      h('td.number.main', {title: !holdUp(j) && full(j.next)}, holdUp(j) ?? (Number.isNaN(due) ? '–' : due < 1000 ? 'now' : `in ${lasts(due)}`)));
   };
   const by_node = m => {
     const mine = runs.filter(r => r.node === m.name), busy = running.filter(r => r.node === m.name), own = jobs.filter(j => j.owner === m.name);

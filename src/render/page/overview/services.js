@@ -72,29 +72,28 @@ function matrix(id, d, {about, odd, cell, width, others}) {
 
 const lag = c => h(c.behind || c.gap ? 'span.warn' : 'span.dim', null, `${c.estimated ? '~' : ''}${number(c.behind)}${c.gap ? ' (gap)' : ''}`);
 
-/// The named consumers of nodes and the cursors of instances, beginning with the oldest unprocessed entry.
-function consumers(d) {
-  const all = list(d.journals.shown).flatMap(j => list(j.consumers).map(c => ({...c, journal: j.name})))
-    .sort((a, b) => b.oldest_ms - a.oldest_ms);
+/// Lists cursors, beginning with the oldest unprocessed entry. The first column is omitted unless they name their journal.
+export function cursorTable(cursors) {
+  const all = cursors.toSorted((a, b) => b.oldest_ms - a.oldest_ms);
   const row = c => h('tr', null,
-    first(cut(c.journal)),
-    h('td', null, cut(c.consumer ?? '–')),
+    c.journal ? [first(link('journal', c.journal)), h('td', null, cut(c.consumer ?? '–'))] : first(cut(c.consumer ?? '–')),
     h('td', null, c.instance ? link('instance', c.instance) : cut(c.node)),
     h('td.number.main', {'data-unit': 'behind'}, lag(c)),
     h('td.number', {'data-lead': 'for'}, c.behind && !c.gap ? lasts(c.oldest_ms) : null));
-  return all.length > 0 && [table('rows.fixed.consumers', ['Journal', 'Consumer', 'Node or instance', '#Lag', '#Oldest'], visible('consumers', all).map(row)),
-    more('consumers', all.length)];
+  const columns = ['Journal', 'Consumer', 'Node or instance', '#Lag', '#Oldest'].slice(all[0]?.journal ? 0 : 1);
+  return all.length > 0 && [table('rows.fixed.consumers', columns, visible('consumers', all).map(row)), more('consumers', all.length)];
 }
 
 export function drawJournals(d) {
   if (!total(d.journals)) return none('Journals', 'There are no journals. To create one: ', 'coterie journal append NAME TYPE MESSAGE');
   put('journals', head('Journals', 'consumer lag: unprocessed entries on each node'),
     matrix('journals', d, {
-      about: [['Journal', j => cut(j.name), ''], ['Last entry', j => number(j.last), '.number.spare'], ['Retained', j => number(j.retained), '.number.spare']],
+      about: [['Journal', j => link('journal', j.name), ''], ['Last entry', j => number(j.last), '.number.spare'],
+        ['Retained', j => number(j.retained), '.number.spare']],
       odd: n => n.behind ?? 0,
       cell: lag,
       width: 3, others: 'have the same lag or less'}),
-    consumers(d),
+    cursorTable(list(d.journals.shown).flatMap(j => list(j.consumers).map(c => ({...c, journal: j.name})))),
     left_out(d.journals, 'the journals with the worst lag', 'coterie journal consumers NAME', 'To inspect another journal'));
 }
 

@@ -2,7 +2,7 @@
 import {$, cut, h, name, names, put} from '../core/dom.js';
 import {at, lasts, list, many, number, time} from '../core/format.js';
 import {route} from '../core/routes.js';
-import {heardAt, memory, trouble} from '../core/state.js';
+import {electionsIn, heardAt, memory, trouble} from '../core/state.js';
 import {conditionRows, toneOf} from './attention.js';
 
 export const gone = m => !m.stopped && (m.state === 'unreachable' || m.state === 'failed');
@@ -10,10 +10,13 @@ export const present = m => m.state !== 'left';
 /// Returns the description of each broken link once, although both ends may report it.
 export const brokenLinks = members => [...new Set(members.flatMap(m => list(m.broken_links)).map(l => String(l.text)))].sort();
 
+const currentElection = (d, events) => electionsIn(events).findLast(e => e.leader === d.leader && +e.term === d.term);
+
 /// Who led before, when that was lately.
 function takeover(d, events) {
-  const [last, before] = events.filter(e => e.kind === 'leader.changed' && e.leader).reverse();
-  if (last?.leader !== d.leader || time(d.time) - time(last.time) > 3600000) return null;
+  const last = currentElection(d, events);
+  if (!last || time(d.time) - time(last.time) > 3600000) return null;
+  const before = events.slice(0, events.indexOf(last)).findLast(e => e.kind === 'leader.changed' && e.leader);
   const how = before && before.leader !== last.leader ? [' took over from ', name(before.leader)] : ' was elected';
   return [name(last.leader), how, ` at ${at(last.time)} UTC. `];
 }
@@ -31,7 +34,7 @@ function verdict(d, conditions, members, events) {
   const [top] = conditions, lost = members.filter(gone).map(m => m.name);
   const alive = members.length === 1 ? [name(members[0].name), ' is alive (single-node cluster)'] : `All ${number(members.length)} members are alive`;
   if (!top) return ['good', members.every(m => m.state === 'alive') ? alive : 'The cluster is healthy', ''];
-  return [toneOf(top), name(String(top.summary).split(/[:;] |, so /)[0]), [
+  return [toneOf(top), h('bdi.name', null, String(top.summary).split(/[:;] |, so /)[0]), [
     conditions.length > 1 && `${number(conditions.length)} conditions need attention. `,
     d.leader && (takeover(d, events) ?? [name(d.leader), ' is the leader. ']),
     d.quorum && lost.length > 0 && 'The remaining members have a quorum, so the cluster is available.', lostRuns(d, lost)]];
@@ -61,7 +64,7 @@ export function drawTop(d, members, events) {
 }
 
 export function drawFacts(d, members, events) {
-  const elected = events.findLast(e => e.kind === 'leader.changed' && e.leader && e.leader === d.leader);
+  const elected = currentElection(d, events);
   const log = memory.log, first = log[Math.max(0, log.length - 11)], last = log.at(-1);
   const rate = first && last.time > first.time ? Math.max(0, last.index - first.index) / (last.time - first.time) * 1000 : null;
   const running = list(d.jobs?.shown).reduce((n, j) => n + list(j.running).length, 0);

@@ -11,6 +11,7 @@ export const stateTag = e => (e.stopping ? tag('stopping', 'warn') : tag(e.state
 
 export const entryView = {
   section: 'Queues',
+  parent: r => href('queue', r.name),
   title: r => [link('queue', r.name), ` / entry ${r.query.id ?? ''}`],
   sources: {main: (r, get) => get('entry', {name: r.name, id: r.query.id})},
   header: e => [stateTag(e), acts(e.id, ...changesFor(e.state), 'Add a copy')],

@@ -5,6 +5,7 @@ import {h} from '../core/dom.js';
 import {byteSize, number} from '../core/format.js';
 import {href, hrefWith, route} from '../core/routes.js';
 import {first, table} from '../core/tables.js';
+import {logText} from '../core/text.js';
 import {stateTag} from './entry.js';
 import {changesFor, entryFilter, entryStates, entryTotal} from './entry_actions.js';
 import {emptyNote, labelled, ownerLink, pager, relativeTime, tabs} from './parts.js';
@@ -32,7 +33,7 @@ const entryRow = e => h('tr', {'data-of': e.id},
   h('td.main', null, stateTag(e), e.state === 'delayed' && h('div.dim', null, relativeTime(e.due))),
   h('td', null, e.type && h('bdi', null, e.type), e.group && h('div.dim', null, `group ${e.group}`)),
   h('td.text', null, e.binary ? h('span.dim', null, `${byteSize(e.message.length / 2)} of binary data`) : excerpt(e.message, 'plain'),
-    excerpt(e.error, 'bad'), e.state === 'active' && excerpt(e.progress, 'busy'), excerpt(e.result, 'good')),
+    excerpt(logText(e.error), 'bad'), e.state === 'active' && excerpt(e.progress, 'busy'), excerpt(e.result, 'good')),
   labelled('attempt', e.attempt), labelled('on', ownerLink(e.worker)), labelled('created', relativeTime(e.created)),
   h('td', null, acts(e.id, ...changesFor(e.state))));
 
@@ -44,7 +45,7 @@ function entryTable(q, page) {
       ? table('rows.entries', ['ID', 'State', 'Type', 'Message and outcome', 'Attempt', 'Worker', 'Created', [h('span.unseen', null, 'Actions'), '']],
         page.items.map(entryRow))
       : emptyNote(keepsNone ? 'This queue does not keep finished entries. To keep them, set a result TTL in its controls.' : 'No entries match.'),
-    pager(page.next), page.expensive && h('p.note', null, 'This list does not refresh automatically. Press Apply to refresh it.')];
+    pager(page.next)];
 }
 
 export function entryList(q, page, failed) {

@@ -27,9 +27,16 @@ const sessionBlock = i => h('div.block', null,
 
 export const instanceView = {
   section: 'Instances',
-  sources: {main: loadSessions},
-  header: sessions => sessions.length > 0 && acts(route.name, sessions.some(i => i.state === 'passive') ? 'Activate instance' : 'Passivate instance'),
-  draw: ({main: sessions}) => (sessions.length ? sessions.map(sessionBlock) : emptyNote('This instance has no session.')),
+  sources: {
+    // A named instance stays passive while it has no session.
+    async main(r, get) {
+      const [sessions, {passive}] = await Promise.all([loadSessions(r, get), get('instances', {name: r.name})]);
+      return {sessions, passive: passive || sessions.some(i => i.state === 'passive')};
+    },
+  },
+  header: ({sessions, passive}) => [h('span', null, passive && !sessions.length && tag('passive', 'warn')),
+    acts(route.name, passive ? 'Activate instance' : sessions.length > 0 && 'Passivate instance')],
+  draw: ({main: {sessions}}) => (sessions.length ? sessions.map(sessionBlock) : emptyNote('This instance has no session.')),
 };
 
 const setPassive = (instance, passive) => request('PATCH', 'instances', {name: instance}, {body: {passive}});

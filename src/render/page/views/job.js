@@ -6,9 +6,10 @@ import {h} from '../core/dom.js';
 import {full, many, tagText, took} from '../core/format.js';
 import {hrefWith, link, route} from '../core/routes.js';
 import {first, table} from '../core/tables.js';
-import {known, outcomes} from '../overview/jobs.js';
+import {decodeHex, logText} from '../core/text.js';
+import {holdUp, known, outcomes} from '../overview/jobs.js';
 import {excerpt} from './entry_list.js';
-import {block, emptyNote, labelled, ownerLink, payload, properties, tag, timestamp} from './parts.js';
+import {block, emptyNote, labelled, logBlock, ownerLink, payload, properties, tag, timestamp} from './parts.js';
 
 const outcomeTag = run => (run.outcome ? tag(run.outcome, outcomes[known(run.outcome)]) : tag('running', 'busy'));
 const runnerOf = run => ownerLink(run.instance ?? run.node);
@@ -23,15 +24,15 @@ async function loadRuns(r, get, previous) {
   const output = selected?.output_bytes > 0 && await get('output', {name: r.name, fence: selected.fence}).catch(e => {
     if (e.code !== 'not_found') throw e;
   });
-  return {items, selected, output};
+  return {items, selected, output: output && (output.output ?? decodeHex(output.output_hex))};
 }
 
 function runDetails({selected: run, output}) {
   if (!run) return h('div', null, route.query.run && block('Run', emptyNote('This run is no longer retained.')));
   return block([route.query.run ? 'Selected run ' : 'Latest finished run ', outcomeTag(run)],
     properties({Started: timestamp(run.started), 'Ran on': runnerOf(run), Attempt: run.attempt, 'Fencing token': run.fence}),
-    run.message && (run.outcome === 'success' ? payload('Message', run, 'message') : payload('Error', {error: run.message}, 'error')),
-    output ? payload('Output', output, 'output') : emptyNote(run.output_bytes ? 'The output is no longer retained.' : 'This run has no output.'));
+    run.message && (run.outcome === 'success' ? logBlock('Message', run.message, 'message') : logBlock('Error', run.message, 'error')),
+    output ? logBlock('Output', output, 'output') : emptyNote(run.output_bytes ? 'The output is no longer retained.' : 'This run has no output.'));
 }
 
 function runHistory({items, selected}) {
@@ -39,20 +40,21 @@ function runHistory({items, selected}) {
     first(hasFinished(run) ? h('a', {href: hrefWith({run: run.fence})}, full(run.scheduled)) : full(run.scheduled),
       run.by_hand && h('span.dim', null, ' manual')),
     h('td.main', null, outcomeTag(run)), labelled('took', run.took_ms != null && took(run.took_ms)), labelled('on', runnerOf(run)),
-    h('td', null, excerpt(run.message, 'dim')));
+    h('td', null, excerpt(logText(run.message), 'dim')));
   return block('Runs',
     items.length ? table('rows', ['Scheduled', 'Outcome', 'Duration', 'Ran on', 'Message'], items.map(row)) : emptyNote('There are no runs.'));
 }
 
 export const jobView = {
   section: 'Jobs',
+  parent: () => '#jobs',
   keepsMain: true,
   sources: {main: (r, get) => get('jobs', {name: r.name}), runs: loadRuns},
   header: j => [h('span', null, j.paused && tag('paused', 'warn')), acts(j.id, 'Run now', j.paused ? 'Resume' : 'Pause', 'Stop runs', 'Delete job')],
   draw: ({main: j, runs}) => [
     h('p.banner', null, !j.runnable && `No node or instance can run this job. It needs the runner ${j.runner}.`),
     properties({Schedule: j.schedule, 'Time zone': j.zone, Runner: j.runner, 'Assigned to': ownerLink(j.owner),
-      'Running on': ownerLink(j.instance), 'Next run': timestamp(j.next),
+      'Running on': ownerLink(j.instance), 'Next run': holdUp(j) ?? timestamp(j.next),
       'Last success': timestamp(j.last_success) ?? 'never', 'Required tags': tagText(j.tags), 'Runs after': j.after && link('job', j.after),
       'On failure': j.on_failure}),
     Object.keys(j.params ?? {}).length > 0 && payload('Parameters', {params: JSON.stringify(j.params)}, 'params'),

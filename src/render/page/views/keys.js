@@ -1,11 +1,10 @@
 // Browses the key-value store, with slashes as folder separators.
-import {actions, acts} from '../core/actions.js';
-import {request} from '../core/api.js';
-import {confirmByName} from '../core/dialog.js';
+import {acts} from '../core/actions.js';
 import {h} from '../core/dom.js';
 import {byteSize, lasts} from '../core/format.js';
 import {href, link, route} from '../core/routes.js';
 import {first, table} from '../core/tables.js';
+import {editObstacle, findKey} from './key_actions.js';
 import {emptyNote, labelled, ownerLink, pager, payload, properties} from './parts.js';
 
 const keysPerPage = 50;
@@ -14,7 +13,7 @@ const folderHref = prefix => href('keys', '', {prefix});
 /// Lists the keys and folders directly under a prefix. The cursor skips the contents of each folder.
 async function loadFolder(r, get) {
   const prefix = r.query.prefix ?? '', rows = new Map();
-  let next = r.query.after, requests = 0;
+  let next = r.query.after;
   do {
     const page = await get('values', {prefix, after: next, keys_only: true, limit: keysPerPage});
     let folder = '';
@@ -24,9 +23,8 @@ async function loadFolder(r, get) {
     }
     const folderEnd = `${folder}\u{10ffff}`;
     next = page.next && folder && !page.next.startsWith(folderEnd) ? folderEnd : page.next;
-    requests += 1;
   } while (next && rows.size < keysPerPage);
-  return {items: [...rows.values()], next, expensive: requests > 3};
+  return {items: [...rows.values()], next};
 }
 
 /// Returns a key or prefix in which each folder is a link.
@@ -42,6 +40,7 @@ export const keysView = {
   section: 'Keys',
   title: r => (r.query.prefix ? keyPath(r.query.prefix) : 'All keys'),
   sources: {main: loadFolder},
+  header: () => acts(route.query.prefix ?? '', 'Create key'),
   draw: ({main: page}) => [
     h('form.toolbar.filter', {action: href('keys')},
       h('input', {type: 'search', name: 'prefix', value: route.query.prefix, placeholder: 'Key prefix', 'aria-label': 'Key prefix'}),
@@ -51,27 +50,21 @@ export const keysView = {
 
 export const keyView = {
   section: 'Keys',
+  parent: r => folderHref(r.name.slice(0, r.name.lastIndexOf('/') + 1)),
   title: r => keyPath(r.name),
   sources: {
-    // Only a listing returns the TTL and the owner. The value is fetched again only when its revision changes.
+    // The value is fetched again only when its revision changes.
     async main(r, get, previous) {
-      const read = async keysOnly => {
-        const {items: [found]} = await get('values', {prefix: r.name, limit: 1, keys_only: keysOnly});
-        if (found?.key !== r.name) throw Object.assign(new Error(`there is no key '${r.name}'`), {code: 'not_found'});
-        return found;
-      };
-      const current = previous && await read(true);
-      return current && current.revision === previous.revision ? {...current, value: previous.value, value_hex: previous.value_hex} : read(false);
+      const current = previous && await findKey(r.name, true, get);
+      const k = current && current.revision === previous.revision
+        ? {...current, value: previous.value, value_hex: previous.value_hex} : await findKey(r.name, false, get);
+      if (!k) throw Object.assign(new Error(`there is no key '${r.name}'`), {code: 'not_found'});
+      return k;
     },
   },
-  header: k => acts(k.key, 'Delete key'),
+  header: k => acts(k.key, !editObstacle(k) && 'Edit key', 'Delete key'),
   draw: ({main: k}) => [
+    h('p.note', null, editObstacle(k)),
     properties({Revision: k.revision, Size: byteSize(k.size), 'Expires in': k.ends_in_ms && lasts(k.ends_in_ms), 'Ephemeral owner': ownerLink(k.node)}),
     payload('Value', k, 'value')],
-};
-
-actions['Delete key'] = async (key, {main: {revision}}) => {
-  if (!await confirmByName('Delete key', key, `The key is deleted permanently, unless it has changed since revision ${revision}.`)) return null;
-  await request('DELETE', 'values', {name: key}, {headers: {'If-Match': `"${revision}"`}});
-  return `${key} is deleted`;
 };

@@ -4,6 +4,7 @@ import {byteSize, full, lasts, time} from '../core/format.js';
 import {hrefWith, link, route} from '../core/routes.js';
 import {choice, said} from '../core/state.js';
 import {buttons} from '../core/tables.js';
+import {logText} from '../core/text.js';
 
 export const block = (title, ...content) => h('div.block', null, h('h3', null, title), content);
 export const emptyNote = text => h('p.none', null, text);
@@ -50,6 +51,9 @@ function indentJson(text) {
     return step < 0 ? newline() + part : part + newline();
   });
 }
+
+/// Shows a program's output or error.
+export const logBlock = (title, text, key) => payload(title, {[key]: logText(text)}, key);
 
 /// Shows the member `key` of an API record as text, or its variant KEY_hex as hexadecimal digits.
 export function payload(title, record, key) {

@@ -25,6 +25,7 @@ const workerRow = w => h('tr', null, first(ownerLink(w.name)),
 
 export const queueView = {
   section: 'Queues',
+  parent: () => '#queues',
   keepsMain: true,
   sources: {
     async main(r, get) {
@@ -35,7 +36,7 @@ export const queueView = {
     entries: loadEntries,
   },
   header: q => [h('span', null, q.controls.paused && tag('paused', 'warn')),
-    acts(q.name, q.controls.paused ? 'Resume queue' : 'Pause queue', 'Set controls', 'Add entry', 'Release key', !q.workers.length && 'Delete queue')],
+    acts(q.name, q.controls.paused ? 'Resume queue' : 'Pause queue', 'Set controls', 'Add entry', 'Release key', 'Delete queue')],
   draw: ({main: q, entries}, errors) => [
     h('p.banner', null, q.warning), queueProperties(q), queueCharts(q.name), entryList(q, entries, errors.entries),
     block('Workers', q.workers.length ? table('rows', ['Worker', 'Slots', 'Active', 'Stopping'], q.workers.map(workerRow))

@@ -1,10 +1,11 @@
 // Actions on a queue as a whole.
 import {actions} from '../core/actions.js';
 import {request} from '../core/api.js';
-import {confirmByName, field, showDialog} from '../core/dialog.js';
+import {confirmByName, field, showDialog, textArea} from '../core/dialog.js';
 import {h} from '../core/dom.js';
-import {entryCount} from '../core/format.js';
+import {entryCount, many} from '../core/format.js';
 import {href} from '../core/routes.js';
+import {withLineEndings} from '../core/text.js';
 import {entryTotal, newestEntryId} from './entry_actions.js';
 
 const controlLabels = {
@@ -31,7 +32,7 @@ function editControls(queue, controls) {
 }
 
 function addEntry(queue, {type, group, priority, message, binary, handler_timeout_ms, attempts} = {}) {
-  const editor = h('textarea', {rows: 7, spellcheck: 'false'}, message), initial = editor.value;
+  const editor = textArea(message);
   return showDialog('Add entry', [
     h('label.field', null, binary ? 'Message (hexadecimal)' : 'Message', editor),
     field('Type', {name: 'type', value: type}), field('Group', {name: 'group', value: group}),
@@ -39,8 +40,7 @@ function addEntry(queue, {type, group, priority, message, binary, handler_timeou
     field('Delay (seconds)', {name: 'delay', type: 'number', min: 0}),
   ], {
     async submit(values) {
-      // A text area normalizes line endings, so an unedited message is copied from the original.
-      const entry = {message: editor.value === initial ? message ?? '' : editor.value, type: values.type, group: values.group,
+      const entry = {message: withLineEndings(editor.value, message ?? ''), type: values.type, group: values.group,
         priority: values.priority ? +values.priority : undefined, delay_ms: values.delay * 1000, binary, handler_timeout_ms, attempts};
       const {ids: [id]} = await request('POST', 'queues', {name: queue, batch: true}, {body: {entries: [entry]}});
       return h('a', {href: href('entry', queue, {id})}, `Entry ${id} added`);
@@ -63,6 +63,7 @@ Object.assign(actions, {
   },
   async 'Delete queue'(queue) {
     const newest = await newestEntryId(queue), q = await request('GET', 'queues', {name: queue});
+    if (q.workers.length) throw new Error(`${queue} has ${many(q.workers.length, 'worker')}, which must be stopped first`);
     if (!await confirmByName('Delete queue', queue, `The queue, its settings and its ${entryCount(entryTotal(q))} are deleted permanently.`)) return null;
     if (await newestEntryId(queue) > newest) throw new Error(`entries were added to ${queue} after the question, so it was not deleted`);
     await request('DELETE', 'queues', {name: queue});

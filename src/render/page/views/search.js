@@ -1,14 +1,16 @@
-// Finds queues, jobs, locks, instances and keys by a part of their name.
+// Finds queues, jobs, locks, journals, instances and keys by a part of their name.
 import {h} from '../core/dom.js';
-import {byteSize, instanceName, many, number} from '../core/format.js';
+import {byteSize, instanceName, list, many, number} from '../core/format.js';
 import {hrefWith, link, route} from '../core/routes.js';
-import {first, table} from '../core/tables.js';
+import {said} from '../core/state.js';
+import {first, left_out, table} from '../core/tables.js';
 import {block, emptyNote, tabs, toolbar} from './parts.js';
 
 const searchable = {
   queues: {kind: 'queue', nameOf: q => q.name, describe: q => `${number(q.length)} waiting, ${many(q.aside, 'dead letter')}`},
-  jobs: {kind: 'job', nameOf: j => j.id, describe: j => [j.schedule, j.last_outcome && `, last run: ${j.last_outcome}`]},
+  jobs: {kind: 'job', nameOf: j => j.id, describe: j => [j.schedule, j.paused && ', paused', j.last_outcome && `, last run: ${j.last_outcome}`]},
   locks: {kind: 'lock', nameOf: l => l.name, describe: l => `${many(l.held, 'holder')}, ${many(l.waiters, 'waiter')}`},
+  journals: {kind: 'journal', nameOf: j => j.name, describe: j => `${number(j.retained)} retained`},
   instances: {kind: 'instance', nameOf: instanceName, cursorOf: i => i.session, describe: i => [i.state, i.address && `, ${i.address}`]},
   keys: {kind: 'key', path: 'values', query: {keys_only: true}, nameOf: k => k.key, describe: k => byteSize(k.size)},
 };
@@ -18,6 +20,7 @@ async function searchCollection(collection, query, get) {
   const source = searchable[collection], needle = (query.q ?? '').trim().toLowerCase();
   const matching = items => items.filter(item => source.nameOf(item).toLowerCase().includes(needle));
   if (collection === 'queues') return {items: matching((await get('queues')).items)};
+  if (collection === 'journals') return {items: matching(list(said.journals?.shown))};
   const [wanted, maxRequests] = query.in ? [100, 100] : [10, 10], items = [];
   let next = query.after, requests = 0;
   do {
@@ -48,5 +51,7 @@ export const searchView = {
   draw: ({main: {results}}) => [
     tabs('Kinds', ['', ...Object.keys(searchable)].map(c => [c || 'all', hrefWith({in: c}), c === (route.query.in ?? '')])),
     results.length ? results.map(searchResults) : emptyNote('No names match.'),
+    (route.query.in ?? 'journals') === 'journals' && left_out(said.journals, 'the journals with the worst lag', 'coterie journal consumers NAME',
+      'To inspect another journal'),
     h('p.note', null, 'To search messages and errors, open their queue.')],
 };
