@@ -255,15 +255,8 @@ def run_cases(ui: operator_ui, api: door, address: str, width: int, *more: Calla
 
 
 def main() -> None:
-    if not browser.find():
-        print("Chromium is not installed: apt-get install chromium")
-        sys.exit(77)
     with contextlib.ExitStack() as stack:
-        try:
-            ui = operator_ui(stack.enter_context(browser.browser()))
-        except OSError as e:
-            print(f"Chromium does not start: {e}")
-            sys.exit(77)
+        ui = operator_ui(stack.enter_context(browser.start_or_skip()))
         folder, is_long = pathlib.Path(stack.enter_context(workspace())), "--long" in sys.argv
         proxy_port, api_port = free_ports(2)
         make_certificate(folder, ui.browser)

@@ -5,7 +5,6 @@ import contextlib
 import json
 import pathlib
 import re
-import sys
 
 from api import door
 from nodes import check, cluster, eventually, finish, same, workspace
@@ -314,15 +313,8 @@ def without_token(ui: operator_ui, port: int) -> None:
 
 
 def main():
-    if not browser.find():
-        print("Chromium is not installed: apt-get install chromium")
-        sys.exit(77)
     with contextlib.ExitStack() as stack:
-        try:
-            ui = operator_ui(stack.enter_context(browser.browser()))
-        except OSError as e:
-            print(f"Chromium does not start: {e}")
-            sys.exit(77)
+        ui = operator_ui(stack.enter_context(browser.start_or_skip()))
         folder = pathlib.Path(stack.enter_context(workspace()))
         proxy_port, api_port = free_ports(2)
         make_certificate(folder, ui.browser)

@@ -143,9 +143,11 @@ def widths(b: browser.browser, server: mock.mock) -> None:
              ...all('.tick').filter((e, i, ticks) => i > 0 && box(ticks[i - 1]).right + 4 > box(e).left)].map(e => e.innerText) }"""), [])
 
 
-def scrolling(b: browser.browser, at: str) -> None:
+def scrolling(b: browser.browser, server: mock.mock) -> None:
     ui = operator_ui(b)
-    show(b, f"{at}/calm/#queues", 1400, 500)
+    server.document = mock.calm(time.time(), server.start)
+    b.open("about:blank")
+    show(b, f"{server.address}/given/#queues", 1400, 500)
     top = b.run("document.querySelector('#queues').getBoundingClientRect().top")
     check("a link to a section leads there once it has loaded", 0 < top < 100, top)
     place = b.run("scrollBy(0, 150), scrollY")
@@ -153,7 +155,7 @@ def scrolling(b: browser.browser, at: str) -> None:
     ui.reload()
     check("a reload returns to the same place", eventually(lambda: b.run("scrollY") == place))
     ui.go("/unknown")
-    ui.shows("a view starts at the top", "#view", "There is no such view")
+    ui.shows("a view replaces the overview", "#view", "There is no such view")
     b.run("history.back()")
     check("going back returns to the same place", eventually(lambda: b.run("scrollY") == place))
 
@@ -372,15 +374,7 @@ def a_real_one(b):
 
 
 def main():
-    if not browser.find():
-        print("no Chromium here: apt-get install chromium")
-        sys.exit(77)
-    try:
-        b = browser.browser()
-    except (OSError, TimeoutError) as e:
-        print(f"Chromium does not start here: {e}")
-        sys.exit(77)
-    with b:
+    with browser.start_or_skip() as b:
         if TIMING:
             a_real_one(b)
             return finish()
@@ -395,7 +389,7 @@ def main():
         calm(b, server.address)
         attention(b, server.address)
         widths(b, server)
-        scrolling(b, server.address)
+        scrolling(b, server)
         restarted(b, server)
         killed(b, server)
         broken_links(b, server.address)

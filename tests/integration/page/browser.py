@@ -119,3 +119,15 @@ class browser:
         data = self.call("Page.captureScreenshot", format="png", captureBeyondViewport=whole)["data"]
         with open(file, "wb") as f:
             f.write(base64.b64decode(data))
+
+
+def start_or_skip() -> browser:
+    """Exits with the status of a skipped test if Chromium is not available."""
+    if not find():
+        print("Chromium is not installed: apt-get install chromium")
+        sys.exit(77)
+    try:
+        return browser()
+    except OSError as e:
+        print(f"Chromium does not start: {e}")
+        sys.exit(77)
