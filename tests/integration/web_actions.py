@@ -136,7 +136,7 @@ def other_views(ui: operator_ui, api: door, name: str) -> None:
     ui.shows("it is refreshed on request, and finds journals", "#view tbody th", [f"{name}.orders", f"{name}.order"])
     ui.click(f"{name}.orders", "#view")
     ui.shows("a journal has a view", ".entries", "created order 17")
-    ui.shows("it has each consumer's lag", ".consumers tbody :is(th, .main)", ["mail", "1"])
+    ui.shows("it has each consumer's lag", "#view .consumers tbody :is(th, .main)", ["mail", "1"])
     for kind in ("lock", "queue", "job"):
         ui.go(f"/{kind}/")
         ui.shows(f"a link to no {kind} lists them", ".tabs [aria-current]", [f"{kind.title()}s"])

@@ -382,7 +382,7 @@ def main():
             any_cluster(b, sys.argv[1], "this cluster")
             return finish()
         size = len(mock.page())
-        check("the page has less than 125 KB", size < 125_000, size)
+        check("the page has less than 120 KB", size < 120_000, size)
         server = mock.mock()
         for name in mock.CLUSTERS:
             any_cluster(b, f"{server.address}/{name}/", name)
