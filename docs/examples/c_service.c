@@ -1,6 +1,6 @@
 /* A price list in C that runs as any number of instances. Each one embeds a node, logs the cluster's membership, keeps
- * an index and a cache of the prices, and takes its turn at a cluster job. The key-value store stands in for the
- * service's database. See docs/reference/c.md.
+ * an index and a cache of the prices, and takes its turn at a cluster job. The key-value store is the service's
+ * database. See docs/reference/c.md.
  *
  *     cc c_service.c $(pkg-config --cflags --libs coterie) -o c_service
  *     COTERIE_NODE_DATA=shop-data COTERIE_NODE_BIND=127.0.0.1:7400 COTERIE_NODE_BOOTSTRAP=single ./c_service shop.index
@@ -21,7 +21,7 @@
 
 #include <coterie/coterie.h>
 
-#define PRICES "shop.prices" /* The name of the journal, the cache and the lock. */
+#define PRICES "shop.prices" /* The name of the journal and the cache. */
 #define KEY_PREFIX "price/"
 
 static coterie_node* node;
@@ -173,17 +173,15 @@ static int get_price(const char* name, const char* key) {
   return code;
 }
 
-/* The lock makes the journal's order equal that of the database. Fencing stops a writer that has lost the lock. */
+/* One commit changes the price and appends its journal entry, so no crash can hide a change from the indexes. */
 static int set_price(const char* name, const char* key, const char* price) {
-  coterie_call* lock = coterie_lock(node, PRICES, 10000);
-  int code = coterie_call_wait(lock);
-  const uint64_t fence = coterie_call_number(lock);
-  if (code == COTERIE_OK) code = finish(coterie_kv_put_fenced(node, PRICES, fence, key, price, strlen(price), 0));
+  coterie_txn* txn = coterie_txn_new();
+  coterie_txn_put(txn, key, price, strlen(price), 0);
+  coterie_txn_append_to_journal(txn, PRICES, name, price, strlen(price));
+  int code = finish(coterie_kv_commit(node, txn));
+  coterie_txn_free(txn);
   discard(name); /* The next `get` must not depend on when this instance receives the invalidation. */
   if (code == COTERIE_OK) code = coterie_cache_invalidate(node, PRICES, COTERIE_CACHE_KEY, name, strlen(name));
-  if (code == COTERIE_OK)
-    code = finish(coterie_journal_append_fenced(node, PRICES, fence, PRICES, name, price, strlen(price), NULL));
-  coterie_call_free(lock); /* This releases the lock. */
   if (code == COTERIE_OK) puts("ok");
   return code;
 }

@@ -298,8 +298,9 @@ int coterie_kv_watch(coterie_node*, const char* prefix, uint64_t after, coterie_
 
 /* ---- Transactions
  *
- * A transaction applies up to 1,000 conditions and operations atomically. If a function fails to add one of them,
- * coterie_kv_commit() fails with the same code and changes nothing, so it is enough to check the commit. */
+ * A transaction applies up to 1,000 conditions and operations on keys, queues and journals atomically. If a function
+ * fails to add one of them, coterie_kv_commit() fails with the same code and changes nothing, so it is enough to check
+ * the commit. See docs/services/transactions.md. */
 
 /* Creates an empty transaction. Returns NULL if memory runs out. */
 coterie_txn* coterie_txn_new(void);
@@ -307,6 +308,8 @@ coterie_txn* coterie_txn_new(void);
 void coterie_txn_free(coterie_txn*);
 /* Adds the condition that the key has this revision; 0 requires that it does not exist. */
 int coterie_txn_if_revision(coterie_txn*, const char* key, uint64_t revision);
+/* Adds the condition that the key exists, whatever its revision. */
+int coterie_txn_if_exists(coterie_txn*, const char* key);
 /* Makes the commit fail with COTERIE_LOCK_LOST unless `lock` is still held with the fencing token `fence`. A
  * transaction can depend on only one lock, so a second call returns COTERIE_EXISTS. */
 int coterie_txn_fence(coterie_txn*, const char* lock, uint64_t fence);
@@ -317,8 +320,24 @@ int coterie_txn_touch(coterie_txn*, const char* key, int64_t ttl);
 int coterie_txn_remove(coterie_txn*, const char* key);
 /* Adds an operation that deletes all keys that start with `prefix`, up to 10,000 per transaction. */
 int coterie_txn_remove_all(coterie_txn*, const char* prefix);
-/* Commits a copy of the transaction. The result number is 1 if it was applied, and 0 on a revision mismatch. If it was
- * applied, the result has one item, whose `number` is the store's revision. */
+/* Adds a queue entry, like coterie_queue_add(). If the idempotency key `key` is in use, the commit changes nothing and
+ * fails with COTERIE_EXISTS. If `skip_if_duplicate` is 1, it skips only this entry, and returns the earlier id. */
+int coterie_txn_add_to_queue(coterie_txn*, const char* queue, const char* type, const char* message, size_t size,
+                             const char* key, const char* group, int64_t delay, int skip_if_duplicate);
+/* Appends a journal entry, like coterie_journal_append(). To make a retry safe, add a condition on a revision. */
+int coterie_txn_append_to_journal(coterie_txn*, const char* journal, const char* type, const char* message,
+                                  size_t size);
+/* Makes the commit fail with COTERIE_LOCK_LOST if the delivery is no longer current, because its entry was completed,
+ * cancelled or requeued, or has timed out. `id` and `fence` are those that the queue handler received. The commit fails
+ * with COTERIE_BAD_ARGUMENT if the transaction refers to more than one delivery. */
+int coterie_txn_if_current(coterie_txn*, const char* queue, uint64_t id, uint64_t fence);
+/* Completes the entry under the condition of coterie_txn_if_current(), so only one such transaction is applied however
+ * often the entry is delivered. After the commit, the handler's own outcome is ignored. `result` holds up to 64 KiB,
+ * and may be empty. */
+int coterie_txn_complete(coterie_txn*, const char* queue, uint64_t id, uint64_t fence, const void* result, size_t size);
+/* Commits a copy of the transaction. The result number is 1 if it was applied, and 0 if a condition on a key was not
+ * met. If it was applied, the `number` of the first item is the store's revision. The further items have the ids of the
+ * new entries in `number`: first those of queues and then those of journals, each in the transaction's order. */
 coterie_call* coterie_kv_commit(coterie_node*, const coterie_txn*);
 
 /* ---- Locks and leader election */

@@ -92,7 +92,7 @@ def start(s):
 def crash(s):
     s.kill("a")
     s.set("b", "tea", 5)
-    check("the others take over the lock of a crashed instance", s.agrees("bc"))
+    check("the others keep writing after the crash of an instance", s.agrees("bc"))
     check("they log its failure", eventually(lambda: all("member a has failed" in s.log(name) for name in "bc")))
     check("the job keeps running", s.keeps_reporting("b"))
     s.launch("a")

@@ -65,6 +65,19 @@ std::string_view bytes_of(const void* at, std::size_t size) {
   return size == 0 ? std::string_view() : std::string_view(static_cast<const char*>(at), size);
 }
 
+queue_item queue_item_of(const char* type, const char* message, std::size_t size, const char* key, const char* group,
+                         std::int64_t delay) {
+  return {.type = std::string(text_of(type)),
+          .message = std::string(bytes_of(message, size)),
+          .key = key == nullptr ? "" : key,
+          .group = group == nullptr ? "" : group,
+          .delay = ms(delay)};
+}
+
+journal_item journal_item_of(const char* type, const char* message, std::size_t size) {
+  return {std::string(text_of(type)), std::string(bytes_of(message, size))};
+}
+
 std::vector<coterie_entry> entries_of(std::span<const journal_entry> all) {
   std::vector<coterie_entry> entries;
   entries.reserve(all.size());

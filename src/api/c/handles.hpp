@@ -133,6 +133,10 @@ int guarded(F f) noexcept {
 void need(bool is_there, const char* what);
 std::string_view text_of(const char*);
 std::string_view bytes_of(const void*, std::size_t size);
+/// `key` and `group` may be NULL.
+queue_item queue_item_of(const char* type, const char* message, std::size_t size, const char* key, const char* group,
+                         std::int64_t delay);
+journal_item journal_item_of(const char* type, const char* message, std::size_t size);
 /// Throws bad_argument for a NULL, and closed once the program has closed the node.
 node& node_of(coterie_node*);
 

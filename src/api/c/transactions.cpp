@@ -31,6 +31,22 @@ const kv_transaction& complete_transaction(const coterie_txn* t) {
 
 held_lock lock_named(const char* name, std::uint64_t fence) { return {std::string(text_of(name)), fence}; }
 
+queue_delivery delivery_named(const char* queue, std::uint64_t id, std::uint64_t fence) {
+  queue_delivery d;
+  d.queue_name = text_of(queue);
+  d.id = id;
+  d.fence = fence;
+  return d;
+}
+
+gift gift_of_commit(const std::optional<transaction_result>& applied) {
+  if (!applied) return {};
+  gift g{1, {row{.number = applied->revision}}};
+  for (const auto id : applied->enqueued) g.rows.push_back({.number = id});
+  for (const auto id : applied->appended) g.rows.push_back({.number = id});
+  return g;
+}
+
 }  // namespace
 }  // namespace coterie::c
 
@@ -41,6 +57,11 @@ void coterie_txn_free(coterie_txn* t) { delete t; }
 int coterie_txn_if_revision(coterie_txn* t, const char* key, std::uint64_t revision) {
   using namespace coterie;
   return c::extend(t, [&] { t->parts.if_revision(c::text_of(key), revision); });
+}
+
+int coterie_txn_if_exists(coterie_txn* t, const char* key) {
+  using namespace coterie;
+  return c::extend(t, [&] { t->parts.if_exists(c::text_of(key)); });
 }
 
 int coterie_txn_fence(coterie_txn* t, const char* lock, std::uint64_t fence) {
@@ -77,14 +98,37 @@ int coterie_txn_remove_all(coterie_txn* t, const char* prefix) {
   return c::extend(t, [&] { t->parts.remove_all(c::text_of(prefix)); });
 }
 
+int coterie_txn_add_to_queue(coterie_txn* t, const char* queue, const char* type, const char* message, std::size_t size,
+                             const char* key, const char* group, std::int64_t delay, int skip_if_duplicate) {
+  using namespace coterie;
+  return c::extend(t, [&] {
+    t->parts.add_to_queue(c::text_of(queue), c::queue_item_of(type, message, size, key, group, delay),
+                          add_options().skip_if_duplicate(skip_if_duplicate != 0));
+  });
+}
+
+int coterie_txn_append_to_journal(coterie_txn* t, const char* journal, const char* type, const char* message,
+                                  std::size_t size) {
+  using namespace coterie;
+  return c::extend(t,
+                   [&] { t->parts.append_to_journal(c::text_of(journal), c::journal_item_of(type, message, size)); });
+}
+
+int coterie_txn_if_current(coterie_txn* t, const char* queue, std::uint64_t id, std::uint64_t fence) {
+  using namespace coterie;
+  return c::extend(t, [&] { t->parts.if_current(c::delivery_named(queue, id, fence)); });
+}
+
+int coterie_txn_complete(coterie_txn* t, const char* queue, std::uint64_t id, std::uint64_t fence, const void* outcome,
+                         std::size_t size) {
+  using namespace coterie;
+  return c::extend(t, [&] { t->parts.complete(c::delivery_named(queue, id, fence), c::bytes_of(outcome, size)); });
+}
+
 coterie_call* coterie_kv_commit(coterie_node* n, const coterie_txn* t) {
   using namespace coterie;
   return c::begin_call(
-      n, [&](node& x) { return x.kv().async_commit(c::complete_transaction(t)); },
-      [](const std::optional<transaction_result>& applied) {
-        if (!applied) return c::gift();
-        return c::gift{1, {c::row{.number = applied->revision}}};
-      });
+      n, [&](node& x) { return x.kv().async_commit(c::complete_transaction(t)); }, c::gift_of_commit);
 }
 
 coterie_call* coterie_kv_put_fenced(coterie_node* n, const char* lock, std::uint64_t fence, const char* key,
@@ -106,7 +150,7 @@ coterie_call* coterie_journal_append_fenced(coterie_node* n, const char* lock, s
                                             const char* type, const char* message, std::size_t size, const char* key) {
   using namespace coterie;
   return c::begin_call(n, [&](node& x) {
-    const journal_item item{std::string(c::text_of(type)), std::string(c::bytes_of(message, size))};
+    const auto item = c::journal_item_of(type, message, size);
     append_options options;
     options.only_with(c::lock_named(lock, fence)).idempotency_key(key == nullptr ? "" : key);
     return x.open_journal(c::text_of(journal)).async_append(item, options);
