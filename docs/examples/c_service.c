@@ -108,17 +108,23 @@ static int index_add(void* user, const coterie_entry* entries, size_t count, cha
 }
 
 static int index_rebuild(void* user, uint64_t position, const coterie_stop* stop, char* why) {
-  (void)user, (void)stop;
+  (void)user;
   fputs("rebuilding the index\n", stderr);
   table t = {.position = position};
-  coterie_call* call = coterie_kv_list(node, KEY_PREFIX);
-  const int code = coterie_call_wait(call);
-  int error = 0;
-  for (size_t i = 0; i < coterie_call_count(call) && error == 0; ++i) {
-    const coterie_item* item = coterie_call_item(call, i);
-    error = store(&t, item->name + strlen(KEY_PREFIX), item->value);
+  coterie_kv_pages* pages;
+  int code = coterie_kv_pages_new(node, KEY_PREFIX, 100, &pages), error = 0;
+  for (size_t count = 1; count > 0 && code == COTERIE_OK && error == 0;) {
+    coterie_call* page = coterie_kv_pages_next(pages);
+    code = coterie_call_wait(page);
+    count = coterie_call_count(page);
+    for (size_t i = 0; i < count && error == 0; ++i) {
+      const coterie_item* item = coterie_call_item(page, i);
+      error = store(&t, item->name + strlen(KEY_PREFIX), item->value);
+    }
+    coterie_call_free(page);
+    if (coterie_stop_requested(stop, 0)) error = ECANCELED;
   }
-  coterie_call_free(call);
+  coterie_kv_pages_free(pages);
   if (code == COTERIE_OK) return save_index(&t, error, why);
   snprintf(why, 1000, "%s", coterie_why());
   return code;

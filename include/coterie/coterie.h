@@ -57,7 +57,7 @@ const char* coterie_code_name(int code);
 const char* coterie_version(void);
 
 /* One element of a call's result, or one event for a callback. Each function documents what the members mean. `name`
- * and `value` are both NUL-terminated. */
+ * and `value` are both NUL-terminated. The layout of this struct never changes. */
 typedef struct coterie_item {
   const char* name;
   const char* value;
@@ -74,6 +74,7 @@ typedef struct coterie_lease coterie_lease;
 typedef struct coterie_subscription coterie_subscription;
 typedef struct coterie_stop coterie_stop;
 typedef struct coterie_txn coterie_txn;
+typedef struct coterie_kv_pages coterie_kv_pages;
 typedef struct coterie_job coterie_job;
 typedef struct coterie_index_feed coterie_index_feed;
 
@@ -145,10 +146,16 @@ int coterie_node_close(coterie_node*);
 coterie_call* coterie_node_wait_ready(coterie_node*, int64_t timeout);
 /* Activates a passive node so that it takes work again. */
 coterie_call* coterie_node_activate(coterie_node*, int64_t timeout);
-/* Makes the node passive, after giving work in progress `drain` milliseconds to finish. */
+/* Makes the node passive, after giving work in progress `drain` milliseconds to finish. This does not last: the node is
+ * active again after its next start, which suits a graceful shutdown. */
 coterie_call* coterie_node_passivate(coterie_node*, int64_t drain);
+/* Makes the node passive in the same way, and keeps it passive across restarts, until it is activated. */
+coterie_call* coterie_node_passivate_until_activated(coterie_node*, int64_t drain);
+/* Returns 1 if the application should accept user requests, and 0 while the node is passive or has ended; see
+ * node::accepting_requests() in coterie/node.hpp. A passive node does not refuse writes itself. Never blocks. */
+int coterie_node_accepting_requests(coterie_node*);
 /* Lists the cluster's members. In each item, `name` is the node's name, `value` is its state (such as "alive"), and
- * `number` is 1 for the leader. */
+ * `number` is 1 for the leader. coterie_call_member() returns the details. Needs no quorum. */
 coterie_call* coterie_node_members(coterie_node*);
 
 /* The data directory, the shared directory, and their subdirectories for the application's files. See
@@ -255,6 +262,9 @@ typedef struct coterie_member {
   const coterie_item* tags; /* Each has a `name` and a `value`. They are sorted by name. */
   size_t tag_count;
 } coterie_member;
+/* Returns the member of the item at `index` of a successful coterie_node_members(), and otherwise NULL. It is valid
+ * until the call is freed. */
+const coterie_member* coterie_call_member(coterie_call*, size_t index);
 /* Receives a coterie_member_event on the node's callback thread. A snapshot has all members that have not left, and
  * replaces everything that earlier events have reported. Any other event has the one member that changed. The members
  * are valid until the listener returns. */
@@ -270,8 +280,18 @@ int coterie_node_watch_members(coterie_node*, coterie_member_listener, void* use
 /* Reads a key. The result has one item, or none if the key does not exist. */
 coterie_call* coterie_kv_get(coterie_node*, const char* key);
 /* Lists the keys that start with `prefix` as they were at one revision, one item each. The result number is that
- * revision, at which you can start a watch. */
+ * revision, at which you can start a watch. The whole result is held in memory, so read a long list in pages. */
 coterie_call* coterie_kv_list(coterie_node*, const char* prefix);
+/* Creates a listing of the keys that start with `prefix`, and stores its handle in `*pages`, or NULL on failure. Each
+ * page has up to `size` keys (1 to 1,000) or about 8 MiB. All pages show the store as it was when the first one was
+ * read. Never blocks. */
+int coterie_kv_pages_new(coterie_node*, const char* prefix, size_t size, coterie_kv_pages** pages);
+/* Reads the next page, with a result like that of coterie_kv_list(). It has no items at the end of the listing. Fails
+ * with COTERIE_RETENTION_GAP if more than a minute has passed since the previous page, with COTERIE_LIMIT if 32
+ * listings are open on this node, and with COTERIE_HELD if the call for the previous page has not completed. */
+coterie_call* coterie_kv_pages_next(coterie_kv_pages*);
+/* Frees the listing, before or after the node is closed. Its calls and their items are not affected. */
+void coterie_kv_pages_free(coterie_kv_pages*);
 /* Sets a key's value and TTL. The result number is the new revision. */
 coterie_call* coterie_kv_put(coterie_node*, const char* key, const void* value, size_t size, int64_t ttl);
 /* Sets a key only if it has the given revision; 0 requires that it does not exist. The result number is the new
@@ -386,6 +406,31 @@ enum coterie_work {
 int coterie_queue_work(coterie_node*, const char* queue, uint32_t concurrency,
                        int (*f)(void* user, const coterie_item*, const coterie_stop*, char* why), void* user,
                        coterie_subscription**);
+/* One delivery of a queue entry. It is valid until the handler returns. Later versions may append members. */
+typedef struct coterie_delivery {
+  const char* queue;
+  uint64_t id;
+  uint64_t fence;   /* The fencing token, which increases with every delivery from this queue. */
+  uint64_t attempt; /* 1 at first. It increases with each failed attempt, but not when a worker stops or is lost. */
+  int64_t created;  /* The time at which the entry was added, as a Unix time in milliseconds. */
+  const char* type;
+  const char* message; /* It is NUL-terminated. */
+  size_t size;         /* The size of `message` in bytes, without the terminating NUL. */
+  const char* key;     /* The idempotency key, or an empty string. */
+  const char* group;   /* The ordering group, or an empty string. */
+  const char* error;   /* The error message of the previous attempt, or an empty string. */
+} coterie_delivery;
+/* Starts a worker like coterie_queue_work(), whose handler receives the details of each delivery. */
+int coterie_queue_work_deliveries(coterie_node*, const char* queue, uint32_t concurrency,
+                                  int (*f)(void* user, const coterie_delivery*, const coterie_stop*, char* why),
+                                  void* user, coterie_subscription**);
+/* Changes options of a queue for all nodes, and creates the queue if necessary. Each item has an option's `name` and
+ * its `number`: attempts, backoff, max_backoff, dedup_window, max_entries, max_bytes, warn_length or warn_age. See
+ * docs/reference/queues.md. Other options keep their values, but two simultaneous changes can overwrite each other.
+ * Fails with COTERIE_BAD_ARGUMENT, and changes nothing, if a name is unknown or a value is invalid. */
+coterie_call* coterie_queue_set_options(coterie_node*, const char* queue, const coterie_item* options, size_t count);
+/* Reads a queue's options, one item each, with `name` and `number`. A queue that does not exist has the defaults. */
+coterie_call* coterie_queue_get_options(coterie_node*, const char* queue);
 
 /* Appends an entry to a journal. The idempotency key `key` may be NULL. The result number is the entry's id. */
 coterie_call* coterie_journal_append(coterie_node*, const char* journal, const char* type, const char* message,

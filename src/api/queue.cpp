@@ -99,6 +99,22 @@ errand<bool> change_queue(wire::declared_request auto r) {
 
 }  // namespace
 
+async_call<void> change_queue_options(const queue& q, std::function<void(queue_options&)> change) {
+  const auto next = [name = q.name(), change = std::move(change)](result<wire::response> r) -> next_step<void> {
+    if (!r) return tl::unexpected(std::move(r.error()));
+    const auto* list = get_if<wire::queue_list>(&*r);
+    if (list == nullptr) return result<void>();  // This is the response to the write.
+    const auto stored = list->queues.empty() ? std::nullopt : std::optional(options_of(list->queues.front().options));
+    auto options = stored.value_or(queue_options());
+    change(options);
+    if (options == stored) return result<void>();
+    return wire::request(wire::set_queue{name, to_machine(options)});
+  };
+  errand<void> steps(wire::list_queues{q.name()}, next);
+  steps.has_effect = true;
+  return not_waiting(maker::core_of(q).shared_from_this(), std::move(steps));
+}
+
 }  // namespace coterie::detail
 
 namespace coterie {

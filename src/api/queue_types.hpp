@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -68,6 +69,9 @@ inline queue_delivery delivery_of(const std::string& queue_name, wire::queue_ent
   auto traceparent = std::move(e.item.traceparent);
   return {entry_of(std::move(e)), queue_name, handler_timeout, std::move(traceparent), binary};
 }
+
+/// Reads the queue's options, applies `change` on the node's loop, and stores the result unless nothing has changed.
+async_call<void> change_queue_options(const queue&, std::function<void(queue_options&)> change);
 
 inline wire::list_entries entry_lookup(const std::string& name, std::uint64_t id) {
   return {name, {wire::entry_range::of(id)}, 1};

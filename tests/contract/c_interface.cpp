@@ -1,4 +1,5 @@
 // coterie.h, as a program in another language calls it.
+#include <cstddef>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -11,6 +12,14 @@
 #include "contract/c_nodes.hpp"
 
 using namespace coterie::test;
+
+// Bindings copy these layouts. The application allocates the first four structs or indexes arrays of them, so their
+// sizes are fixed. The others may grow after the member that is named here.
+static_assert(sizeof(coterie_item) == 40 && sizeof(coterie_entry) == 40 && sizeof(coterie_index) == 48 &&
+              sizeof(coterie_index_progress) == 1'032);
+static_assert(offsetof(coterie_member, tag_count) == 64 && offsetof(coterie_page, gap) == 32 &&
+              offsetof(coterie_run, param_count) == 40 && offsetof(coterie_invalidation, verified) == 24 &&
+              offsetof(coterie_delivery, error) == 80);
 
 // After a pause, the snapshot could show no leader.
 TEST_CASE("a membership watch from C", "[timing]") {

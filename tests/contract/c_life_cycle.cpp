@@ -125,6 +125,42 @@ TEST_CASE("a state watch in C reports each change") {
   CHECK(std::string(coterie_node_end_reason(w.n)).starts_with("the node was asked to stop: "));
 }
 
+TEST_CASE("a C node stays passive after a restart only if it was passivated until activated") {
+  two_languages w;
+  const auto state_after_restart = [&] {
+    w.start();
+    int state = 0;
+    REQUIRE(eventually([&] {
+      state = coterie_node_state(w.n);
+      return state == COTERIE_NODE_ACTIVE || state == COTERIE_NODE_PASSIVE;
+    }));
+    return state;
+  };
+  CHECK(coterie_node_accepting_requests(w.n) == 1);
+  succeeds(coterie_node_passivate(w.n, 0));
+  CHECK(coterie_node_accepting_requests(w.n) == 0);
+  CHECK(state_after_restart() == COTERIE_NODE_ACTIVE);
+  succeeds(coterie_node_passivate_until_activated(w.n, 0));
+  CHECK(state_after_restart() == COTERIE_NODE_PASSIVE);
+  CHECK(coterie_node_accepting_requests(w.n) == 0);
+  succeeds(coterie_node_activate(w.n, 60'000));
+  CHECK(state_after_restart() == COTERIE_NODE_ACTIVE);
+}
+
+TEST_CASE("C lists the members with their address, role and passivity") {
+  two_languages w;
+  succeeds(coterie_node_passivate(w.n, 0));
+  const auto members = succeeds(coterie_node_members(w.n));
+  REQUIRE(coterie_call_count(members.get()) == 2);
+  const auto &a = *coterie_call_member(members.get(), 0), &c = *coterie_call_member(members.get(), 1);
+  CHECK((a.address == w.other.n.address() && a.role == COTERIE_ROLE_VOTER && a.is_self == 0 && a.is_passive == 0));
+  CHECK(c.address == w.other.n.members().at(1).address);
+  CHECK((c.role != COTERIE_ROLE_VOTER && c.is_self == 1 && c.is_passive == 1));
+  CHECK(shown(&c.tags[c.tag_count - 1]) == "zone=b");
+  CHECK(coterie_call_member(members.get(), 2) == nullptr);
+  CHECK(coterie_call_member(succeeds(coterie_kv_get(w.n, "k")).get(), 0) == nullptr);
+}
+
 TEST_CASE("a state watch in C reports a node that has ended by itself, but nothing after a stop") {
   one_node other;
   const temporary_directory home;

@@ -21,6 +21,7 @@ using c_options = std::unique_ptr<coterie_options, freed_by<coterie_options_free
 using c_lease = std::unique_ptr<coterie_lease, freed_by<coterie_lease_free>>;
 using c_txn = std::unique_ptr<coterie_txn, freed_by<coterie_txn_free>>;
 using c_job = std::unique_ptr<coterie_job, freed_by<coterie_job_free>>;
+using c_pages = std::unique_ptr<coterie_kv_pages, freed_by<coterie_kv_pages_free>>;
 using c_node = std::unique_ptr<coterie_node, freed_by<coterie_node_close>>;
 
 inline c_call succeeds(coterie_call* raw) {
@@ -46,6 +47,13 @@ struct two_languages {
   mailbox<std::string> heard;
 
   two_languages() {
+    start();
+    REQUIRE(number_of(coterie_node_wait_ready(n, 30'000)) == 1);
+    REQUIRE(eventually([&] { return hosts::living(other.n); }, 2));
+  }
+  /// Closes the C node if there is one, and starts it without waiting until it is ready.
+  void start() {
+    coterie_node_close(n);
     const c_options o(coterie_options_new());
     REQUIRE(coterie_options_text(o.get(), "name", "c") == COTERIE_OK);
     REQUIRE(coterie_options_text(o.get(), "bind", "127.0.0.1:0") == COTERIE_OK);
@@ -58,8 +66,6 @@ struct two_languages {
     const auto write = [](void* file, const char* line) { (*static_cast<log_file*>(file))(line); };
     REQUIRE(coterie_options_on_log(o.get(), write, &log) == COTERIE_OK);
     REQUIRE(coterie_node_start(o.get(), &n) == COTERIE_OK);
-    REQUIRE(number_of(coterie_node_wait_ready(n, 30'000)) == 1);
-    REQUIRE(eventually([&] { return hosts::living(other.n); }, 2));
   }
   two_languages(const two_languages&) = delete;
   ~two_languages() {

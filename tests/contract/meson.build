@@ -14,7 +14,7 @@ contracts = {
   'hosts': {
     'uses': [api_dep, asio_dep],
     'tag': 'timing',
-    'cases': ['async', 'c_interface', 'c_journals', 'c_life_cycle', 'c_transactions',
+    'cases': ['async', 'c_interface', 'c_journals', 'c_key_reads', 'c_life_cycle', 'c_queues', 'c_transactions',
       'cache_departures', 'cache_removal', 'cache_watch', 'caches', 'call_limits', 'callbacks', 'config', 'elections', 'health',
       'index_faults', 'index_feed', 'journal_gaps', 'logged_exceptions', 'membership', 'messages', 'node_settings',
       'outcomes', 'signal_masks'],

@@ -202,6 +202,13 @@ const coterie_page* coterie_call_page(coterie_call* call) {
                                                     [&] { return call->gift.page ? &call->gift.page->view : nullptr; });
 }
 
+const coterie_member* coterie_call_member(coterie_call* call, std::size_t index) {
+  return coterie::c::when_over<const coterie_member*>(call, [&] {
+    const auto& members = call->gift.members;
+    return members && index < members->views.size() ? &members->views[index] : nullptr;
+  });
+}
+
 coterie_job* coterie_call_take_job(coterie_call* call) {
   return coterie::c::when_over<coterie_job*>(call, [&] { return call->gift.job.release(); });
 }

@@ -41,6 +41,16 @@ struct stored_page {
   const coterie_page view;
 };
 
+/// Members with their C forms, which point into them.
+struct stored_members {
+  explicit stored_members(std::vector<member>);
+  stored_members(const stored_members&) = delete;
+
+  const std::vector<member> source;
+  std::vector<std::vector<coterie_item>> tags;
+  std::vector<coterie_member> views;
+};
+
 struct job_deleter {
   void operator()(coterie_job* job) const { coterie_job_free(job); }
 };
@@ -52,6 +62,7 @@ struct gift {
   std::optional<lock_lease> lease{};
   std::unique_ptr<const stored_page> page{};
   std::unique_ptr<coterie_job, job_deleter> job{};
+  std::unique_ptr<const stored_members> members{};
 };
 
 }  // namespace coterie::c
@@ -155,18 +166,23 @@ class running_callback {
 coterie_call* new_call(coterie_node*,
                        const std::function<pending_call(const std::shared_ptr<coterie_call>&)>& begin) noexcept;
 
-/// `make` takes the node and gives an async_call; `convert` makes a gift of its value, on the node's loop.
+/// Starts `operation`, whose result completes the call. `convert` makes a gift of its value, on the node's loop.
+template <class T, class Convert>
+pending_call complete_with(const std::shared_ptr<coterie_call>& call, async_call<T> operation, Convert convert) {
+  const auto on_result = [call, convert](call_result<T> r) {
+    if (!r) return call->end(code_of(r.code()), r.what(), {});
+    gift g;
+    const int code = guarded([&] { g = convert(std::move(r.value())); });
+    call->end(code, code == COTERIE_OK ? "" : coterie_why(), std::move(g));
+  };
+  return std::move(operation).start(on_result, [](const std::function<void()>& f) { f(); });
+}
+
+/// `make` takes the node and returns an async_call, for complete_with().
 template <class Make, class Convert>
 coterie_call* begin_call(coterie_node* n, Make make, Convert convert) noexcept {
-  return new_call(n, [&](const std::shared_ptr<coterie_call>& call) {
-    const auto on_result = [call, convert](auto r) {
-      if (!r) return call->end(code_of(r.code()), r.what(), {});
-      gift g;
-      const int code = guarded([&] { g = convert(std::move(r.value())); });
-      call->end(code, code == COTERIE_OK ? "" : coterie_why(), std::move(g));
-    };
-    return make(node_of(n)).start(on_result, [](const std::function<void()>& f) { f(); });
-  });
+  return new_call(
+      n, [&](const std::shared_ptr<coterie_call>& call) { return complete_with(call, make(node_of(n)), convert); });
 }
 
 /// For calls that give a number, or nothing.

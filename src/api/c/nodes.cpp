@@ -211,15 +211,12 @@ coterie_call* coterie_node_passivate(coterie_node* n, std::int64_t drain) {
   return coterie::c::begin_call(n, [&](coterie::node& x) { return x.async_passivate(coterie::ms(drain)); });
 }
 
-coterie_call* coterie_node_members(coterie_node* n) {
-  return coterie::c::begin_call(
-      n, [](coterie::node& x) { return x.async_members(); },
-      [](std::vector<coterie::member> all) {
-        coterie::c::gift g;
-        for (auto& m : all) g.rows.push_back({std::move(m.name), to_string(m.typed_state()), m.leader ? 1U : 0U});
-        return g;
-      });
+coterie_call* coterie_node_passivate_until_activated(coterie_node* n, std::int64_t drain) {
+  using namespace coterie;
+  return c::begin_call(n, [&](node& x) { return x.async_passivate(ms(drain), passive_until::activated); });
 }
+
+int coterie_node_accepting_requests(coterie_node* n) { return n != nullptr && n->node.accepting_requests() ? 1 : 0; }
 
 int coterie_node_directory(coterie_node* n, int directory, const char** path) {
   using namespace coterie;

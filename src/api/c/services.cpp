@@ -1,6 +1,4 @@
-// Values, locks, elections, queues, journals and messages, for coterie.h.
-#include <array>
-
+// Writes and watches of keys, locks, elections, journals and messages, for coterie.h.
 #include <fmt/format.h>
 
 #include "api/c/handles.hpp"
@@ -12,8 +10,6 @@ namespace {
 static_assert(COTERIE_REMOVED == static_cast<int>(kv_change::kind::removed) &&
               COTERIE_ENDED == static_cast<int>(kv_change::kind::ended) &&
               COTERIE_MISSED == static_cast<int>(kv_change::kind::missed) && COTERIE_FROM_NOW == journal::from_now);
-
-row row_of(kv_entry e) { return {std::move(e.key), std::move(e.value), e.revision}; }
 
 coterie_item item_of(const std::string& name, const std::string& value, std::uint64_t number, std::uint64_t more = 0) {
   return {name.c_str(), value.c_str(), value.size(), number, more};
@@ -30,28 +26,6 @@ gift gift_of(lock_lease lease) {
 }  // namespace coterie::c
 
 // ---- values --------------------------------------------------------------------------------------------------------
-
-coterie_call* coterie_kv_get(coterie_node* n, const char* key) {
-  using namespace coterie;
-  return c::begin_call(
-      n, [&](node& x) { return x.kv().async_get(c::text_of(key)); },
-      [](std::optional<kv_entry> e) {
-        c::gift g;
-        if (e) g.rows.push_back(c::row_of(std::move(*e)));
-        return g;
-      });
-}
-
-coterie_call* coterie_kv_list(coterie_node* n, const char* prefix) {
-  using namespace coterie;
-  return c::begin_call(
-      n, [&](node& x) { return x.kv().async_list(c::text_of(prefix)); },
-      [](kv_list l) {
-        c::gift g{l.revision};
-        for (auto& e : l.entries) g.rows.push_back(c::row_of(std::move(e)));
-        return g;
-      });
-}
 
 coterie_call* coterie_kv_put(coterie_node* n, const char* key, const void* value, std::size_t size,
                              std::int64_t lasts) {
@@ -144,43 +118,13 @@ coterie_call* coterie_leader(coterie_node* n, const char* name) {
       });
 }
 
-// ---- queues and journals -------------------------------------------------------------------------------------------
-
-coterie_call* coterie_queue_add(coterie_node* n, const char* queue, const char* type, const char* message,
-                                std::size_t size, const char* key, const char* group, std::int64_t delay) {
-  using namespace coterie;
-  return c::begin_call(n, [&](node& x) {
-    const queue_item item{.type = std::string(c::text_of(type)),
-                          .message = std::string(c::bytes_of(message, size)),
-                          .key = c::or_empty(key),
-                          .group = c::or_empty(group),
-                          .delay = ms(delay)};
-    return x.open_queue(c::text_of(queue)).async_add(item);
-  });
-}
-
-int coterie_queue_work(coterie_node* n, const char* queue, std::uint32_t at_a_time,
-                       int (*f)(void*, const coterie_item*, const coterie_stop*, char*), void* user,
-                       coterie_subscription** to) {
-  using namespace coterie;
-  const auto handler = [f, user, n](const queue_entry& e, std::stop_token token, const progress&) {
-    const c::running_callback here(n);
-    const auto item = c::item_of(e.type, e.message, e.id, e.fence);
-    const coterie_stop stop{std::move(token)};
-    std::array<char, 1'001> why{};
-    const int how = f(user, &item, &stop, why.data());
-    if (how == COTERIE_DONE) return work_result::done();
-    return how == COTERIE_REJECT ? work_result::reject(why.data()) : work_result::retry(why.data());
-  };
-  return c::subscribe(n, f != nullptr, to,
-                      [&](node& x, const auto&) { return x.open_queue(c::text_of(queue)).work(handler, at_a_time); });
-}
+// ---- journals -------------------------------------------------------------------------------------------------------
 
 coterie_call* coterie_journal_append(coterie_node* n, const char* journal, const char* type, const char* message,
                                      std::size_t size, const char* key) {
   using namespace coterie;
   return c::begin_call(n, [&](node& x) {
-    const journal_item item{std::string(c::text_of(type)), std::string(c::bytes_of(message, size))};
+    const auto item = c::journal_item_of(type, message, size);
     return x.open_journal(c::text_of(journal)).async_append(item, append_options().idempotency_key(c::or_empty(key)));
   });
 }
