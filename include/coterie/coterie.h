@@ -282,6 +282,14 @@ coterie_call* coterie_kv_get(coterie_node*, const char* key);
 /* Lists the keys that start with `prefix` as they were at one revision, one item each. The result number is that
  * revision, at which you can start a watch. The whole result is held in memory, so read a long list in pages. */
 coterie_call* coterie_kv_list(coterie_node*, const char* prefix);
+/* These read like coterie_kv_get() and coterie_kv_list(), but from this node's replica, which needs no quorum and may
+ * be out of date. They fail with COTERIE_UNAVAILABLE if it may be older than `max_age`. A negative `max_age` accepts
+ * any age, and the result may then have keys that have expired. */
+coterie_call* coterie_kv_stale_get(coterie_node*, const char* key, int64_t max_age);
+coterie_call* coterie_kv_stale_list(coterie_node*, const char* prefix, int64_t max_age);
+/* Returns an upper bound on the age of a successful stale read: it includes every change that was committed earlier
+ * than that before the read. Returns -1 if the node has not reached a quorum since it started, and for other calls. */
+int64_t coterie_call_age(coterie_call*);
 /* Creates a listing of the keys that start with `prefix`, and stores its handle in `*pages`, or NULL on failure. Each
  * page has up to `size` keys (1 to 1,000) or about 8 MiB. All pages show the store as it was when the first one was
  * read. Never blocks. */

@@ -211,9 +211,9 @@ class [[gnu::visibility("default")]] kv_pages {
 
 /// The key-value store. Obtain it from node::kv(). Thread-safe.
 ///
-/// Reads and writes block until a quorum responds, or fail with errc::no_quorum, errc::timeout or errc::indeterminate
-/// within the call timeout. They can also fail with errc::in_callback or errc::closed; a write that was in
-/// progress when the node stopped may have been applied.
+/// Except for the stale reads, calls block until a quorum responds, or fail with errc::no_quorum, errc::timeout or
+/// errc::indeterminate within the call timeout. They can also fail with errc::in_callback or errc::closed; a write that
+/// was in progress when the node stopped may have been applied.
 ///
 /// Keys must be 1 to 255 bytes of printable UTF-8, or the call fails with errc::bad_name. Writes fail with errc::limit
 /// beyond 1 MiB per value, 2 million keys or 8 GiB in total.
@@ -234,6 +234,15 @@ class [[gnu::visibility("default")]] kv_store {
   /// Returns the key's remaining TTL, or nullopt if it has none. Fails with errc::not_found if the key does not exist.
   std::optional<ms> time_left(std::string_view key) const;
   std::optional<ms> time_left(std::string_view key, std::error_code&) const;
+  /// Reads a key from this node's local replica, which needs no quorum but may be out of date. Fails with
+  /// errc::unavailable if the replica may be more than `max_age` out of date. If `max_age` is omitted, any age is
+  /// accepted, and the result may be a key that has expired.
+  stale<std::optional<kv_entry>> stale_get(std::string_view key, std::optional<any_duration> max_age = {}) const;
+  stale<std::optional<kv_entry>> stale_get(std::string_view key, std::optional<any_duration> max_age, std::error_code&)
+      const;
+  /// Lists keys like list(), but from this node's local replica. `max_age` works as in stale_get().
+  stale<kv_list> stale_list(std::string_view prefix = {}, std::optional<any_duration> max_age = {}) const;
+  stale<kv_list> stale_list(std::string_view prefix, std::optional<any_duration> max_age, std::error_code&) const;
 
   /// Sets the key's value, removes any TTL, and returns the new revision. After errc::indeterminate, the write may have
   /// been applied or may still be applied later. The options make the key ephemeral, or the write depend on a lock.
@@ -316,6 +325,9 @@ class [[gnu::visibility("default")]] kv_store {
   async_call<std::optional<kv_entry>> async_get(std::string_view key) const;
   async_call<kv_list> async_list(std::string_view prefix) const;
   async_call<std::optional<ms>> async_time_left(std::string_view key) const;
+  async_call<stale<std::optional<kv_entry>>> async_stale_get(std::string_view key, std::optional<any_duration> max_age)
+      const;
+  async_call<stale<kv_list>> async_stale_list(std::string_view prefix, std::optional<any_duration> max_age) const;
   async_call<std::uint64_t> async_put(std::string_view key, std::string_view value, const kv_options& how = {});
   async_call<std::uint64_t> async_put_with_ttl(std::string_view key, std::string_view value, ms ttl,
                                                const kv_options& how = {});
@@ -333,6 +345,12 @@ class [[gnu::visibility("default")]] kv_store {
   auto async_get(std::string_view key, auto token) const { return async_get(key)(std::move(token)); }
   auto async_list(std::string_view prefix, auto token) const { return async_list(prefix)(std::move(token)); }
   auto async_time_left(std::string_view key, auto token) const { return async_time_left(key)(std::move(token)); }
+  auto async_stale_get(std::string_view key, std::optional<any_duration> max_age, auto token) const {
+    return async_stale_get(key, max_age)(std::move(token));
+  }
+  auto async_stale_list(std::string_view prefix, std::optional<any_duration> max_age, auto token) const {
+    return async_stale_list(prefix, max_age)(std::move(token));
+  }
   auto async_put(std::string_view key, std::string_view value, detail::token_but<kv_options> auto token) {
     return async_put(key, value)(std::move(token));
   }

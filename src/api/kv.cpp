@@ -33,10 +33,12 @@ kv_entry kv_entry_of(wire::kv_info&& v) {
   return {std::move(v.key), std::move(v.value), v.revision, std::move(v.node)};
 }
 
+std::optional<kv_entry> only_entry_of(wire::kv_list l) {
+  return l.values.empty() ? std::nullopt : std::optional(kv_entry_of(std::move(l.values.front())));
+}
+
 errand<std::optional<kv_entry>> value_of(std::string_view key) {
-  return asking<std::optional<kv_entry>>(wire::get_kv{std::string(key)}, [](wire::kv_list l) {
-    return l.values.empty() ? std::nullopt : std::optional(kv_entry_of(std::move(l.values.front())));
-  });
+  return asking<std::optional<kv_entry>>(wire::get_kv{std::string(key)}, only_entry_of);
 }
 
 std::vector<kv_entry> kv_entries_of(std::vector<wire::kv_info>&& values) {
@@ -46,16 +48,43 @@ std::vector<kv_entry> kv_entries_of(std::vector<wire::kv_info>&& values) {
   return entries;
 }
 
-errand<kv_list> values_of(std::string_view prefix) {
-  const wire::get_kv first{std::string(prefix), true};
-  return {first, [list = wire::whole_kv_list(first)](result<wire::response> r) mutable -> detail::next_step<kv_list> {
+kv_list kv_list_of(wire::kv_list l) { return {kv_entries_of(std::move(l.values)), l.revision}; }
+
+/// `make` takes the whole list.
+template <class T, class Make>
+errand<T> whole_list(const wire::get_kv& first, Make make) {
+  return {first, [make, list = wire::whole_kv_list(first)](result<wire::response> r) mutable -> detail::next_step<T> {
             auto page = detail::answer_as<wire::kv_list>(std::move(r));
             if (page ? list.add(std::move(*page)) : list.restart_after(page.error().code))
               return std::visit([](const auto& next) { return wire::request(next); }, list.next());
             if (!page) return tl::unexpected(std::move(page.error()));
-            auto all = list.take();
-            return result<kv_list>(kv_list{kv_entries_of(std::move(all.values)), all.revision});
+            return result<T>(make(list.take()));
           }};
+}
+
+errand<kv_list> values_of(std::string_view prefix) {
+  return whole_list<kv_list>({std::string(prefix), true}, kv_list_of);
+}
+
+wire::get_kv stale_request(std::string_view key, bool is_prefix, std::optional<any_duration> max_age) {
+  wire::staleness allowed;
+  if (max_age) allowed.max_age = ms(*max_age);
+  return {std::string(key), is_prefix, false, allowed};
+}
+
+template <class T, T (*Make)(wire::kv_list)>
+stale<T> stale_result_of(wire::kv_list l) {
+  const auto now = l.as_of.value_or(wire::as_of{});
+  return {Make(std::move(l)), now.index.value, now.age};
+}
+
+errand<stale<std::optional<kv_entry>>> stale_value_of(std::string_view key, std::optional<any_duration> max_age) {
+  using found = std::optional<kv_entry>;
+  return asking<stale<found>>(stale_request(key, false, max_age), stale_result_of<found, only_entry_of>);
+}
+
+errand<stale<kv_list>> stale_values_of(std::string_view prefix, std::optional<any_duration> max_age) {
+  return whole_list<stale<kv_list>>(stale_request(prefix, true, max_age), stale_result_of<kv_list, kv_list_of>);
 }
 
 template <class T, class Make>
@@ -320,6 +349,20 @@ std::optional<ms> kv_store::time_left(std::string_view key) const {
 std::optional<ms> kv_store::time_left(std::string_view key, std::error_code& ec) const {
   return or_code(core_->calls.wait_for(time_left_of(key)), ec);
 }
+stale<std::optional<kv_entry>> kv_store::stale_get(std::string_view key, std::optional<any_duration> max_age) const {
+  return or_throw(core_->calls.wait_for(stale_value_of(key, max_age)));
+}
+stale<std::optional<kv_entry>> kv_store::stale_get(std::string_view key, std::optional<any_duration> max_age,
+                                                   std::error_code& ec) const {
+  return or_code(core_->calls.wait_for(stale_value_of(key, max_age)), ec);
+}
+stale<kv_list> kv_store::stale_list(std::string_view prefix, std::optional<any_duration> max_age) const {
+  return or_throw(core_->calls.wait_for(stale_values_of(prefix, max_age)));
+}
+stale<kv_list> kv_store::stale_list(std::string_view prefix, std::optional<any_duration> max_age,
+                                    std::error_code& ec) const {
+  return or_code(core_->calls.wait_for(stale_values_of(prefix, max_age)), ec);
+}
 
 std::uint64_t kv_store::put(std::string_view key, std::string_view value, const kv_options& o) {
   return or_throw(core_->calls.wait_for(put_value(key, value, o)));
@@ -399,6 +442,14 @@ async_call<kv_list> kv_store::async_list(std::string_view prefix) const {
 }
 async_call<std::optional<ms>> kv_store::async_time_left(std::string_view key) const {
   return not_waiting(core_, time_left_of(key));
+}
+async_call<stale<std::optional<kv_entry>>> kv_store::async_stale_get(std::string_view key,
+                                                                     std::optional<any_duration> max_age) const {
+  return not_waiting(core_, stale_value_of(key, max_age));
+}
+async_call<stale<kv_list>> kv_store::async_stale_list(std::string_view prefix,
+                                                      std::optional<any_duration> max_age) const {
+  return not_waiting(core_, stale_values_of(prefix, max_age));
 }
 async_call<std::uint64_t> kv_store::async_put(std::string_view key, std::string_view value, const kv_options& how) {
   return not_waiting(core_, put_value(key, value, how));

@@ -57,3 +57,30 @@ TEST_CASE("a listing in C reads one page at a time, and may outlive its node") {
   CHECK(coterie_call_wait(second.get()) == COTERIE_CLOSED);
   CHECK(end_of(coterie_kv_pages_next(pages.get())) == COTERIE_CLOSED);
 }
+
+TEST_CASE("stale reads from C need no quorum, and respect their maximum age") {
+  two_languages w;
+  // The list is longer than one response.
+  for (const auto* prefix : {"p/a", "p/b"}) {
+    coterie::kv_transaction keys;
+    for (int i = 0; i < 600; ++i) keys.put(prefix + std::to_string(i), "v");
+    REQUIRE(w.other.n.kv().commit(keys));
+  }
+  const auto revision = number_of(coterie_kv_put(w.n, "k", "v", 1, 0));
+  const auto linearizable = succeeds(coterie_kv_get(w.n, "k"));
+  CHECK(coterie_call_age(linearizable.get()) == -1);
+  REQUIRE(eventually([&] { return end_of(coterie_kv_stale_get(w.n, "k", 3'600'000)); }, COTERIE_OK));
+  w.other.n.stop(0ms);
+
+  CHECK(eventually([&] { return end_of(coterie_kv_stale_get(w.n, "k", 1)); }, COTERIE_UNAVAILABLE));
+  CHECK(eventually([&] { return end_of(coterie_kv_stale_list(w.n, "", 1)); }, COTERIE_UNAVAILABLE));
+  const auto key = succeeds(coterie_kv_stale_get(w.n, "k", -1));
+  CHECK(shown_items(key) == "k=v ");
+  CHECK(coterie_call_age(key.get()) > 0);
+  CHECK(shown_items(succeeds(coterie_kv_stale_get(w.n, "missing", -1))).empty());
+  const auto list = succeeds(coterie_kv_stale_list(w.n, "p/", 3'600'000));
+  CHECK(coterie_call_count(list.get()) == 1'200);
+  CHECK(coterie_call_number(list.get()) == revision);
+  CHECK(coterie_call_age(list.get()) > 0);
+  REQUIRE(coterie_node_stop(w.n, 0) == COTERIE_OK);
+}

@@ -68,6 +68,23 @@ TEST_CASE("commit applies a transaction only if its conditions are met") {
   CHECK(ec == errc::lock_lost);
 }
 
+TEST_CASE("every form of a stale read of keys works without a quorum") {
+  hosts pair(2);
+  auto& kv = pair[1].kv();
+  const auto revision = kv.put("k", "v");
+  REQUIRE(kv.get("k"));
+  pair[0].stop(0ms);
+  const auto read = kv.stale_get("k");
+  CHECK((read.value.value().value == "v" && read.index > 0));
+  CHECK(kv.stale_list().value.revision == revision);
+  CHECK(!kv.async_stale_get("missing", {}, asio::use_future).get().value);
+  CHECK(kv.async_stale_list("k", {}, asio::use_future).get().value.entries.size() == 1);
+  std::error_code ec;
+  CHECK(eventually([&] { return !kv.stale_get("k", 1ns, ec).value && ec == errc::unavailable; }));
+  CHECK((kv.stale_list("", 1ms, ec).value.entries.empty() && ec == errc::unavailable));
+  pair[1].stop(0ms);
+}
+
 TEST_CASE("put_with_ttl sets an expiry and honours its options") {
   one_node c;
   auto& kv = c.n.kv();

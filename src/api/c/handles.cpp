@@ -197,6 +197,11 @@ const coterie_item* coterie_call_item(coterie_call* call, std::size_t index) {
       call, [&] { return index < call->items.size() ? &call->items[index] : nullptr; });
 }
 
+std::int64_t coterie_call_age(coterie_call* call) {
+  const auto age = coterie::c::when_over<std::optional<coterie::ms>>(call, [&] { return call->gift.age; });
+  return age ? age->count() : -1;
+}
+
 const coterie_page* coterie_call_page(coterie_call* call) {
   return coterie::c::when_over<const coterie_page*>(call,
                                                     [&] { return call->gift.page ? &call->gift.page->view : nullptr; });

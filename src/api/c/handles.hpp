@@ -63,6 +63,7 @@ struct gift {
   std::unique_ptr<const stored_page> page{};
   std::unique_ptr<coterie_job, job_deleter> job{};
   std::unique_ptr<const stored_members> members{};
+  std::optional<ms> age{};  ///< Only a stale read has it.
 };
 
 }  // namespace coterie::c

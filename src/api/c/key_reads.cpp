@@ -35,6 +35,17 @@ gift gift_of_keys(kv_list list) {
   return g;
 }
 
+template <class T, gift (*Convert)(T)>
+gift gift_with_age(stale<T> read) {
+  auto g = Convert(std::move(read.value));
+  g.age = read.age;
+  return g;
+}
+
+std::optional<any_duration> allowed_age(std::int64_t max_age) {
+  return max_age < 0 ? std::nullopt : std::optional<any_duration>(ms(max_age));
+}
+
 bool is_in_progress(const std::shared_ptr<coterie_call>& call) {
   if (!call) return false;
   const std::scoped_lock lock(call->mutex);
@@ -54,6 +65,20 @@ coterie_call* coterie_kv_list(coterie_node* n, const char* prefix) {
   using namespace coterie;
   return c::begin_call(
       n, [&](node& x) { return x.kv().async_list(c::text_of(prefix)); }, c::gift_of_keys);
+}
+
+coterie_call* coterie_kv_stale_get(coterie_node* n, const char* key, std::int64_t max_age) {
+  using namespace coterie;
+  return c::begin_call(
+      n, [&](node& x) { return x.kv().async_stale_get(c::text_of(key), c::allowed_age(max_age)); },
+      c::gift_with_age<std::optional<kv_entry>, c::gift_of_key>);
+}
+
+coterie_call* coterie_kv_stale_list(coterie_node* n, const char* prefix, std::int64_t max_age) {
+  using namespace coterie;
+  return c::begin_call(
+      n, [&](node& x) { return x.kv().async_stale_list(c::text_of(prefix), c::allowed_age(max_age)); },
+      c::gift_with_age<kv_list, c::gift_of_keys>);
 }
 
 int coterie_kv_pages_new(coterie_node* n, const char* prefix, std::size_t size, coterie_kv_pages** to) {
