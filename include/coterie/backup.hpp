@@ -1,6 +1,6 @@
-// Disaster recovery: creates a new cluster from a snapshot (`coterie cluster snapshot`), or from a member's data
-// directory after the quorum is permanently lost. Both functions write the data directory of the new cluster's first
-// node and do not affect running nodes. See docs/how-to/backup-and-disaster-recovery.md.
+// Backups and disaster recovery. node::save_snapshot() takes a backup. The functions here create a new cluster from a
+// snapshot, or from a member's data directory after the quorum is permanently lost. They write the data directory of
+// its first node, and do not affect running nodes. See docs/how-to/backup-and-disaster-recovery.md.
 #pragma once
 
 #include <cstdint>
@@ -11,9 +11,28 @@
 #include <system_error>
 #include <vector>
 
-#include "coterie/abi.hpp"
+#include "coterie/common.hpp"
 
 namespace coterie {
+
+/// Selects the state that node::save_snapshot() saves.
+enum class snapshot_consistency {
+  linearizable,  ///< The snapshot has every write that was acknowledged before the call. This needs a quorum.
+  stale,         ///< The snapshot has this node's replica, which needs no quorum but may lack recent writes.
+};
+
+/// The result of node::save_snapshot().
+class [[gnu::visibility("default")]] snapshot_info : public detail::opaque_result {
+ public:
+  /// Returns the name of the cluster.
+  std::string cluster() const;
+  /// Returns the id of the cluster, as 32 hexadecimal digits.
+  std::string cluster_id() const;
+  /// Returns the index of the last entry of the replicated log that the snapshot contains.
+  std::uint64_t index() const;
+  /// Returns the size of the file in bytes.
+  std::uint64_t size() const;
+};
 
 /// The settings of the node that restore_snapshot() or recover_from_home() creates. That node starts as the only voter
 /// of a new cluster with the restored data. Other nodes join by using its address as a seed.

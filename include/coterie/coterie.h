@@ -136,6 +136,11 @@ int coterie_node_start(const coterie_options*, coterie_node** node);
  * coterie/node.hpp. Other threads may keep using the node, and their calls fail with COTERIE_CLOSED. No listener is
  * called after this function has returned. Inside a callback, it does nothing and returns COTERIE_IN_CALLBACK. */
 int coterie_node_stop(coterie_node*, int64_t timeout);
+/* Permanently removes the node from the cluster, and then stops it without freeing it. Blocks for up to `timeout` until
+ * the removal is committed. After COTERIE_NO_QUORUM, COTERIE_TIMEOUT or COTERIE_UNAVAILABLE (it is the last member),
+ * the node keeps running. After COTERIE_INDETERMINATE, the removal may still take effect. Inside a callback, it does
+ * nothing and returns COTERIE_IN_CALLBACK. */
+int coterie_node_leave(coterie_node*, int64_t timeout);
 /* Stops the node with a timeout of 5 s unless it has already stopped, and frees it. Pending calls complete with
  * COTERIE_CLOSED. Calls, leases and subscriptions must still be freed, before or after the node is closed. A callback
  * that outlasts the close may use the node until it returns, and its calls fail with COTERIE_CLOSED. Inside a callback,
@@ -154,6 +159,11 @@ coterie_call* coterie_node_passivate_until_activated(coterie_node*, int64_t drai
 /* Returns 1 if the application should accept user requests, and 0 while the node is passive or has ended; see
  * node::accepting_requests() in coterie/node.hpp. A passive node does not refuse writes itself. Never blocks. */
 int coterie_node_accepting_requests(coterie_node*);
+/* Backs up the cluster's replicated state to the new file `path`; see node::save_snapshot() in coterie/node.hpp. If
+ * `stale` is 1, it saves this node's replica, which needs no quorum but may lack recent writes. The result number is
+ * the index of the last log entry in the snapshot. In the only item, `name` is the cluster's name, `value` is its id,
+ * and `number` is the size of the file. Fails with COTERIE_EXISTS if the file exists. */
+coterie_call* coterie_node_save_snapshot(coterie_node*, const char* path, int stale);
 /* Lists the cluster's members. In each item, `name` is the node's name, `value` is its state (such as "alive"), and
  * `number` is 1 for the leader. coterie_call_member() returns the details. Needs no quorum. */
 coterie_call* coterie_node_members(coterie_node*);

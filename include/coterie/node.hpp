@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "coterie/backup.hpp"
 #include "coterie/caches.hpp"
 #include "coterie/common.hpp"
 #include "coterie/election.hpp"
@@ -108,6 +109,20 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// node keeps running. If it fails with errc::indeterminate, the removal may still take effect later.
   void leave(ms timeout = ms(10'000));
   void leave(ms timeout, std::error_code&);
+  /// Backs up the cluster's replicated state to a new file, as `coterie cluster snapshot` does, while the cluster keeps
+  /// working. The file appears only when it is complete and durable, and only this user can read it. The call timeout
+  /// applies to each part that is read from the node, and not to the file system. See restore_snapshot().
+  ///
+  /// Fails with errc::exists if the file exists, errc::not_found if its directory is missing, errc::limit if there is
+  /// no space or four snapshots are being read from this node, and errc::unavailable for other I/O errors. It can also
+  /// fail like a read. No file remains after an error, except that errc::indeterminate means that the file is complete,
+  /// but may not survive a power loss.
+  snapshot_info save_snapshot(const std::filesystem::path& file,
+                              snapshot_consistency = snapshot_consistency::linearizable) const;
+  snapshot_info save_snapshot(const std::filesystem::path& file, snapshot_consistency, std::error_code&) const;
+  snapshot_info save_snapshot(const std::filesystem::path& file, std::error_code& ec) const {
+    return save_snapshot(file, snapshot_consistency::linearizable, ec);
+  }
 
   /// Puts a passive node back into service, clears its caches, and waits up to `timeout` until it can acquire locks and
   /// run jobs. Does nothing if the node is already active.
@@ -252,6 +267,9 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// selects whether the node stays passive after a restart. Unlike passivate(), this function may be called from a
   /// callback, and it may complete before the on_state() callbacks have been notified of the new state.
   async_call<void> async_passivate(ms drain, passive_until end = passive_until::restart);
+  /// Saves a snapshot on a thread of the node. A call that is cancelled just before its end may still create the file.
+  async_call<snapshot_info> async_save_snapshot(const std::filesystem::path& file,
+                                                snapshot_consistency = snapshot_consistency::linearizable) const;
   async_call<std::vector<member>> async_members() const;
   async_call<health_status> async_health() const;
   async_call<void> async_set_tags(const std::map<std::string, std::string>& set,
@@ -265,6 +283,13 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   }
   auto async_passivate(any_duration drain, passive_until end, auto token) {
     return async_passivate(drain, end)(std::move(token));
+  }
+  auto async_save_snapshot(const std::filesystem::path& file, detail::token_but<snapshot_consistency> auto token)
+      const {
+    return async_save_snapshot(file)(std::move(token));
+  }
+  auto async_save_snapshot(const std::filesystem::path& file, snapshot_consistency consistency, auto token) const {
+    return async_save_snapshot(file, consistency)(std::move(token));
   }
   auto async_members(auto token) const { return async_members()(std::move(token)); }
   auto async_health(auto token) const { return async_health()(std::move(token)); }

@@ -14,6 +14,7 @@
 #include <fmt/format.h>
 
 #include "api/edge.hpp"
+#include "api/staged_file.hpp"
 #include "base/big_endian.hpp"
 #include "base/hash.hpp"
 #include "coterie/files.hpp"
@@ -61,16 +62,6 @@ bytes client_header_of(byte_view content) {
   return b;
 }
 
-bool write_all(int fd, byte_view b) {
-  while (!b.empty()) {
-    const auto n = ::write(fd, b.data(), b.size());
-    if (n < 0 && errno == EINTR) continue;
-    if (n <= 0) return false;
-    b = b.subspan(static_cast<std::size_t>(n));
-  }
-  return true;
-}
-
 /// Less than asked for only at the end.
 ssize_t read_all(int fd, std::span<std::byte> to) {
   std::size_t done = 0;
@@ -92,8 +83,8 @@ result<void> write_part(const fs::path& part, const fs::path& path, byte_view co
     std::ignore = ::fchown(f.get(), static_cast<uid_t>(-1), before.st_gid);
     std::ignore = ::fchmod(f.get(), before.st_mode & 07777);
   }
-  if (!write_all(f.get(), header_of(content)) || !write_all(f.get(), content) || !sync(f.get()) || !f.close() ||
-      ::rename(part.c_str(), path.c_str()) != 0) {
+  if (!detail::write_fully(f.get(), header_of(content)) || !detail::write_fully(f.get(), content) || !sync(f.get()) ||
+      !f.close() || ::rename(part.c_str(), path.c_str()) != 0) {
     const int error = errno;
     ::unlink(part.c_str());
     return tl::unexpected(trouble(path, "written", error));

@@ -43,6 +43,9 @@ sources = files(
   'queue_history.cpp',
   'queue_worker.cpp',
   'shared_home.cpp',
+  'snapshot_stream.cpp',
+  'snapshots.cpp',
+  'staged_file.cpp',
   'trial_start.cpp',
 )
 uses = [runtime_dep, local_dep, settings_dep, base_dep]

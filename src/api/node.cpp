@@ -10,6 +10,7 @@
 #include "api/health.hpp"
 #include "api/membership.hpp"
 #include "api/queue_types.hpp"
+#include "api/snapshots.hpp"
 #include "machine/check.hpp"
 #include "services/journals/protocol.hpp"
 
@@ -140,6 +141,13 @@ void node::stop(ms timeout) { or_throw(impl_->core->stop(timeout)); }
 void node::stop(ms timeout, std::error_code& ec) { or_code(impl_->core->stop(timeout), ec); }
 void node::leave(ms timeout) { or_throw(impl_->core->leave(timeout)); }
 void node::leave(ms timeout, std::error_code& ec) { or_code(impl_->core->leave(timeout), ec); }
+snapshot_info node::save_snapshot(const std::filesystem::path& file, snapshot_consistency consistency) const {
+  return or_throw(detail::save_snapshot(*impl_->core, file, consistency));
+}
+snapshot_info node::save_snapshot(const std::filesystem::path& file, snapshot_consistency consistency,
+                                  std::error_code& ec) const {
+  return or_code(detail::save_snapshot(*impl_->core, file, consistency), ec);
+}
 
 void node::activate(ms timeout) { or_throw(impl_->core->life.activate(timeout)); }
 void node::activate(ms timeout, std::error_code& ec) { or_code(impl_->core->life.activate(timeout), ec); }
@@ -242,6 +250,10 @@ async_call<void> node::async_activate(ms timeout) {
 async_call<void> node::async_passivate(ms drain, passive_until end) {
   return looking<void>(impl_->core, detail::effect::some,
                        [drain, end](detail::life& l) { return l.until_passive(drain, end); });
+}
+async_call<snapshot_info> node::async_save_snapshot(const std::filesystem::path& file,
+                                                    snapshot_consistency consistency) const {
+  return detail::async_save_snapshot(impl_->core, file, consistency);
 }
 async_call<std::vector<member>> node::async_members() const { return not_waiting(impl_->core, all_members()); }
 async_call<health_status> node::async_health() const { return not_waiting(impl_->core, detail::read_health()); }

@@ -186,6 +186,25 @@ TEST_CASE("a state watch in C reports a node that has ended by itself, but nothi
   for (auto* s : {before, after}) coterie_subscription_free(s);
 }
 
+TEST_CASE("a C node leaves its cluster, but not from a callback") {
+  two_languages w;
+  const auto leave = [](void* self, int) {
+    auto& x = *static_cast<two_languages*>(self);
+    x.heard.put(coterie_code_name(coterie_node_leave(x.n, 60'000)));
+  };
+  REQUIRE(coterie_node_watch_state(w.n, leave, &w, w.place()) == COTERIE_OK);
+  CHECK(w.heard.take() == "in_callback");
+  CHECK(coterie_node_leave(nullptr, 0) == COTERIE_BAD_ARGUMENT);
+
+  REQUIRE(coterie_node_leave(w.n, 60'000) == COTERIE_OK);
+  CHECK(coterie_node_state(w.n) == COTERIE_NODE_LEFT);
+  CHECK(eventually([&] {
+    const auto members = w.other.n.members();
+    return members.size() == 1 || members[1].typed_state() == coterie::member_state::left;
+  }));
+  CHECK(coterie_node_leave(w.n, 60'000) == COTERIE_CLOSED);
+}
+
 TEST_CASE("C has the library's version and the names of codes") {
   CHECK(std::string(::coterie_version()) == COTERIE_VERSION_STRING);
   std::string names;

@@ -17,7 +17,7 @@ contracts = {
     'cases': ['async', 'c_interface', 'c_journals', 'c_key_reads', 'c_life_cycle', 'c_queues', 'c_transactions',
       'cache_departures', 'cache_removal', 'cache_watch', 'caches', 'call_limits', 'callbacks', 'config', 'elections', 'health',
       'index_faults', 'index_feed', 'journal_gaps', 'logged_exceptions', 'membership', 'messages', 'node_settings',
-      'outcomes', 'signal_masks'],
+      'outcomes', 'signal_masks', 'snapshots'],
     'apart': ['cache_options', 'instances', 'standard_names'], # One specializes a template; the others include Asio.
   },
   'queues': {'uses': api_dep, 'tag': 'timing', 'cases': ['queue_control', 'queue_history', 'queues']},

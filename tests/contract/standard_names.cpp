@@ -85,6 +85,13 @@ TEST_CASE("every form of a stale read of keys works without a quorum") {
   pair[1].stop(0ms);
 }
 
+TEST_CASE("a snapshot can be saved with a completion token") {
+  one_node c;
+  const auto first = c.n.async_save_snapshot(c.home / "first", asio::use_future).get();
+  const auto second = c.n.async_save_snapshot(c.home / "second", snapshot_consistency::stale, asio::use_future).get();
+  CHECK((first.index() > 0 && second.index() >= first.index()));
+}
+
 TEST_CASE("put_with_ttl sets an expiry and honours its options") {
   one_node c;
   auto& kv = c.n.kv();

@@ -169,6 +169,15 @@ int coterie_node_stop(coterie_node* n, std::int64_t timeout) {
   });
 }
 
+int coterie_node_leave(coterie_node* n, std::int64_t timeout) {
+  using namespace coterie;
+  return c::guarded([&] {
+    auto& x = c::node_of(n);
+    c::refuse_in_callback(*n, "made to leave");
+    x.leave(ms(timeout));
+  });
+}
+
 int coterie_node_close(coterie_node* n) {
   if (n == nullptr) return COTERIE_OK;
   return coterie::c::guarded([&] {
@@ -217,6 +226,16 @@ coterie_call* coterie_node_passivate_until_activated(coterie_node* n, std::int64
 }
 
 int coterie_node_accepting_requests(coterie_node* n) { return n != nullptr && n->node.accepting_requests() ? 1 : 0; }
+
+coterie_call* coterie_node_save_snapshot(coterie_node* n, const char* path, int is_stale) {
+  using namespace coterie;
+  const auto consistency = is_stale != 0 ? snapshot_consistency::stale : snapshot_consistency::linearizable;
+  return c::begin_call(
+      n, [&](node& x) { return x.async_save_snapshot(c::text_of(path), consistency); },
+      [](const snapshot_info& s) {
+        return c::gift{s.index(), {c::row{s.cluster(), s.cluster_id(), s.size()}}};
+      });
+}
 
 int coterie_node_directory(coterie_node* n, int directory, const char** path) {
   using namespace coterie;

@@ -41,7 +41,8 @@ node_core::node_core(const settings::values& o)
       runs_(host->signals),
       local_runs_(host->signals),
       candidates_(host->signals, max_candidates),
-      workers_(host->signals, 0) {}
+      workers_(host->signals, 0),
+      snapshots_(host->signals) {}
 
 node_core::~node_core() = default;
 
@@ -221,6 +222,8 @@ void node_core::finish(ms patience) {
   if (!candidates_.stop(patience)) warn_of("an election's leader callback");
   // Threads without work end at once, and are waited for also by who has no patience.
   if (!workers_.stop(workers_.wait_idle({}) ? idle_patience : patience)) warn_of("a queue handler");
+  // A snapshot fails at its next page, and then removes its temporary file.
+  if (!snapshots_.stop(idle_patience)) warn_of("the write of a snapshot file");
   if (!life.stop_work(patience)) warn_of("a task of bound_executor()");
   std::vector<std::function<void()>> closers;
   {

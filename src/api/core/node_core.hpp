@@ -68,6 +68,8 @@ class node_core : public std::enable_shared_from_this<node_core> {
   /// For the handlers of queues. It may have a thread for each place of the workers that use it.
   runtime::run_pool& workers() noexcept { return workers_; }
   void add_worker_threads(std::int64_t more) noexcept;
+  /// Its threads write the files of node::async_save_snapshot().
+  runtime::run_pool& snapshots() noexcept { return snapshots_; }
   result<std::filesystem::path> folder(local_folder);
   result<std::filesystem::path> folder(shared_folder);
   /// What this process knows of one of the node's journal cursors. Its address marks a thread that uses the cursor.
@@ -98,7 +100,7 @@ class node_core : public std::enable_shared_from_this<node_core> {
   std::shared_ptr<const runtime::contact_page> contact_;  // the same
   std::unique_ptr<runtime::lease_watch> watch_;
   running_terms election_terms_;
-  runtime::run_pool runs_, local_runs_, candidates_, workers_;
+  runtime::run_pool runs_, local_runs_, candidates_, workers_, snapshots_;
   std::unique_ptr<runtime::api_server> http_;     // ends after the driver, which calls it
   std::shared_ptr<runtime::shared_home> shared_;  // null without one; set once
 

@@ -1,5 +1,4 @@
-// Snapshots of the cluster's state as files, and new clusters made of them. Knows the file, which is the node's answers
-// frame by frame, not what is in them.
+// Snapshots of the cluster's state as files, and new clusters made of them. It does not know the format of the files.
 #include <array>
 #include <cerrno>
 #include <fstream>
@@ -11,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include "api/snapshot_stream.hpp"
 #include "base/address.hpp"
 #include "base/shell_word.hpp"
 #include "commands.hpp"
@@ -72,18 +72,17 @@ int tell(const common& c, const backup_options& o, const new_home& first, const 
   return ok;
 }
 
-void print_summary(const common& c, const backup_options& o, const wire::snapshot_page& last, std::size_t keys,
-                   std::size_t size) {
+void print_summary(const common& c, const backup_options& o, const detail::snapshot_summary& s) {
   if (c.as_json)
     print(json{{"file", o.file},
-               {"cluster", last.cluster},
-               {"cluster_id", last.id.str()},
-               {"index", last.index.value},
-               {"keys", keys},
-               {"bytes", size}});
+               {"cluster", s.cluster},
+               {"cluster_id", s.cluster_id},
+               {"index", s.index},
+               {"keys", s.keys},
+               {"bytes", s.size}});
   else
-    print_text(fmt::format("saved the state of cluster {} up to log entry {} in {} ({} bytes)\n", last.cluster,
-                           last.index.value, o.file, size));
+    print_text(fmt::format("saved the state of cluster {} up to log entry {} in {} ({} bytes)\n", s.cluster, s.index,
+                           o.file, s.size));
 }
 
 /// Unlike print_text(), this fails if the reader is gone, because the backup is then incomplete.
@@ -125,27 +124,19 @@ int cluster_snapshot(const common& c, const backup_options& o) {
   else if (stdout_is_terminal())
     throw command_error(wrong_usage, "a snapshot is binary data: redirect standard output, or specify a file name");
   auto node = c.connect();
-  wire::read_snapshot next{0, {}, o.stale};
-  std::size_t keys = 0, size = 0;
-  for (std::uint64_t number = 1;; ++number) {
-    const auto page = node.ask(next, c.patience());
-    const auto frame = wire::encode(number, page, !page.more);
+  const auto read_page = [&](const wire::read_snapshot& r) { return node.ask(r, c.patience()); };
+  const auto write_frame = [&](byte_view frame) {
     if (file)
       file->write(frame);
     else
       write_to_standard_output(frame);
-    keys += page.items.size();
-    size += frame.size();
-    if (!page.more) {
-      if (!file) return ok;
-      file->finish();
-      print_summary(c, o, page, keys, size);
-      return ok;
-    }
-    next.view = page.view;
-    next.from = page.items.back().first;
-    next.from.push_back(std::byte{0});
-  }
+    return result<void>();
+  };
+  const auto summary = detail::stream_snapshot(o.stale, read_page, write_frame).value();  // Both functions throw.
+  if (!file) return ok;
+  file->finish();
+  print_summary(c, o, summary);
+  return ok;
 }
 
 int cluster_restore(const common& c, const backup_options& o) {

@@ -3,32 +3,28 @@
 
 #include <string>
 
+#include "api/staged_file.hpp"
 #include "base/bytes.hpp"
 
 namespace coterie::command {
 
-/// Writes to a temporary file of its own, NAME.XXXXXX.part, which only this user can read. That file is removed after a
-/// failure and on SIGINT, SIGTERM or SIGHUP. Only one instance may exist at a time. All functions throw command_error.
+/// A staged_file whose temporary file is also removed on SIGINT, SIGTERM or SIGHUP. Only one instance may exist at a
+/// time. All functions throw command_error.
 class new_file {
  public:
-  enum class if_exists { fail, replace };
+  using if_exists = detail::staged_file::if_exists;
 
   explicit new_file(std::string name, if_exists = if_exists::fail);
   ~new_file();
   new_file(const new_file&) = delete;
 
   void write(byte_view);
-  /// Syncs the file and gives it its name. With if_exists::fail, a file that has appeared meanwhile is kept too.
   void finish();
 
  private:
-  [[noreturn]] void fail_with(int error) const;
-  std::string name_, temporary_;
-  bool replaces_;
-  int fd_ = -1;
+  detail::staged_file file_;
 };
 
-/// Writes all of the data to a descriptor. Returns false and sets errno on a failure.
-bool write_fully(int fd, byte_view);
+using detail::write_fully;
 
 }  // namespace coterie::command
