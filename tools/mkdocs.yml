@@ -75,7 +75,7 @@ nav:
       - Caches: reference/caches.md
       - Managed nodes: reference/managed-node.md
       - Session protocol: reference/session-protocol.md
-      - What each interface lacks: reference/interfaces.md
+      - What each interface offers: reference/interfaces.md
       - C++ API: reference/cpp.md
       - C API: reference/c.md
       - Error codes: reference/errors.md

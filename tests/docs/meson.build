@@ -1,6 +1,7 @@
 # Tests of the README and the manual. They share the helpers of tests/integration.
 test('docs_site', files('mkdocs_site.py'), suite: 'docs', timeout: 300)
 test('docs_alert_rules', files('alert_rules.py'), suite: 'docs', timeout: 300)
+test('docs_interfaces', files('interfaces.py'), suite: ['docs', 'quick'], timeout: 300)
 
 if is_variable('coterie_command')
   docs_environment = {'COTERIE': coterie_command.full_path(), 'LIBCOTERIE': libcoterie.full_path()}
