@@ -215,18 +215,22 @@ health_table health_monitor::watch() {
 }
 
 // A member can connect to all others, and yet advertise an address where nobody reaches it. A standby must accept a
-// connection there. For other members, an answered datagram is enough.
+// connection there. For other members, an answered datagram is enough, unless they have already failed the test. A
+// standby that has failed it would otherwise be dropped and chosen again, over and over.
 void health_monitor::test_addresses() {
   const auto now = k_.ctx.now.steady;
   const auto& conf = k_.replica->core().conf();
-  const auto is_unconfirmed = [&](node_id id) {
+  const auto is_unconfirmed = [&](node_id id, bool has_failed) {
     const auto* seen = k_.members.find(id);
-    return k_.links.up(id) && !k_.links.reached(id) && (conf.is_learner(id) || seen == nullptr || !seen->rtt);
+    return k_.links.up(id) && !k_.links.reached(id) &&
+           (has_failed || conf.is_learner(id) || seen == nullptr || !seen->rtt);
   };
-  std::erase_if(unconfirmed_since_, [&](const auto& test) { return !is_unconfirmed(test.first); });
+  std::erase_if(unconfirmed_since_,
+                [&](const auto& test) { return !is_unconfirmed(test.first, now - test.second >= address_timeout); });
   for (const auto id : k_.links.connected()) {
     const auto* record = k_.replica->machine().member(id);
-    if (record != nullptr && !record->removed && unconfirmed_since_.size() < max_tested_addresses && is_unconfirmed(id))
+    if (record != nullptr && !record->removed && unconfirmed_since_.size() < max_tested_addresses &&
+        is_unconfirmed(id, false))
       unconfirmed_since_.try_emplace(id, now);
   }
   for (const auto& [id, since] : unconfirmed_since_) {

@@ -20,7 +20,7 @@ bool votes_can_move(const health_table& table) {
     if (!m.is_registered || !stays_beside_self(table, id)) continue;
     if (table.conf.is_voter(id))
       ++voters;
-    else if (is_candidate(m) && m.has_session)
+    else if (is_candidate(m) && m.has_session && !lacks_links_for_vote(table, id))
       ++candidates;
   }
   const auto majority = table.conf.voters.size() / 2 + 1;

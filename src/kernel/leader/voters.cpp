@@ -95,10 +95,8 @@ class selection {
     return is_up(id) && !is_caught_up(of(id)) && of(id).behind_for >= rules_.dead_grace;
   }
   bool is_successor(node_id id) const { return is_among(plans_.successors, id); }
-  /// A standby that cannot carry the log keeps up briefly after each reconnect, and would soon lose its vote again. If
-  /// the leader cannot either, all members may be affected, and voters must still be replaced.
   bool is_ready(node_id id) const {
-    if (!can_carry_log(table_, id) && can_carry_log(table_, table_.self)) return false;
+    if (lacks_links_for_vote(table_, id)) return false;
     return plans_.offers_vote || is_successor(id) ? may_take_sole_vote(of(id), plans_.readiness) : may_vote(of(id));
   }
 
@@ -241,7 +239,8 @@ class selection {
     return awaited;
   }
 
-  /// Keeps the configured number of standbys, or more while more votes are missing.
+  /// Keeps the configured number of standbys, or more while more votes are missing. Standbys with faulty links or far
+  /// behind do not count, which can double that number.
   void choose_standbys(std::size_t wanted) {
     const bool hurries = is_urgent() && (ready_standbys().empty() || !keeps_majority(voters_));
     // A member that has just given up its vote receives the log until it has stopped.
@@ -255,7 +254,12 @@ class selection {
         voters_, [&](node_id id) { return !is_dead(id) && !declines(id) && (id == table_.self || !stops_now(id)); }));
     auto awaited = awaited_among(candidates);
     const auto missing_votes = std::max<std::size_t>(wanted - std::min(wanted, lasting_votes), awaited.empty() ? 0 : 1);
-    const auto number = chosen.size() + std::max(rules_.standbys, missing_votes);
+    const auto usual = std::max(rules_.standbys, missing_votes);
+    // Such a standby stays, because as an observer it would look fit and be chosen again.
+    const auto unfit = static_cast<std::size_t>(std::ranges::count_if(standbys_, [&](node_id id) {
+      return stays_up(id) && (lacks_links_for_vote(table_, id) || is_far_behind(id));
+    }));
+    const auto number = chosen.size() + usual + std::min(unfit, usual);
     std::map<std::string_view, std::ptrdiff_t> votes_in_zone;
     for (const auto id : voters_) ++votes_in_zone[of(id).zone];
     auto replicas_in_zone = votes_in_zone;
@@ -292,6 +296,10 @@ class selection {
 
 std::size_t wanted_voters(std::size_t members, const voter_rules& rules) {
   return members < 3 ? 1 : std::min(rules.max_voters, members - (members + 1) % 2);
+}
+
+bool lacks_links_for_vote(const health_table& table, node_id standby) {
+  return !can_carry_log(table, standby) && can_carry_log(table, table.self);
 }
 
 std::vector<node_id> active_partners(const health_table& table) {

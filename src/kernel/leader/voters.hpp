@@ -42,6 +42,10 @@ inline constexpr std::size_t fewest_voters = 3;
 /// Each change leaves a living majority among both the old and the new voters. The standbys are chosen last.
 std::optional<raft::configuration> choose_voters(const health_table&, const vote_plans&, const voter_rules&);
 
+/// A standby that cannot carry the log keeps up briefly after each reconnect, and would soon lose its vote again. If
+/// this node cannot either, all members may be affected, and voters must still be replaced, so this returns false.
+bool lacks_links_for_vote(const health_table&, node_id standby);
+
 /// If the only voter's machine is passive, returns the members on active machines that want its vote.
 std::vector<node_id> active_partners(const health_table&);
 

@@ -378,7 +378,8 @@ void nodes::dial(std::size_t i, const engine::dial& d) {
   if (dialled) dialled(i, d.to);
   const auto to = at(d.to);
   if (!to) return tell(i, engine::stream_down{d.id, true, "refused"});
-  if (list_[i].cut || list_[*to].cut) return tell(i, engine::stream_down{d.id, false, "no answer"});
+  if (list_[i].cut || list_[*to].cut || to == behind_firewall)
+    return tell(i, engine::stream_down{d.id, false, "no answer"});
   const engine::stream_id there(++last_accepted_);
   list_[i].streams[d.id] = {*to, there};
   list_[*to].streams[there] = {i, d.id};

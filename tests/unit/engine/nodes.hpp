@@ -107,6 +107,8 @@ class nodes {
   std::function<void(std::size_t i, duration)> took;
   /// Told of every dial.
   std::function<void(std::size_t from, const address& to)> dialled;
+  /// This node accepts no connections, but makes its own and answers datagrams.
+  std::optional<std::size_t> behind_firewall;
   /// Does what a node wants done to its key file.
   std::function<engine::key_file_changed(std::size_t i, const engine::change_key_file&)> changes_keys;
   /// What this is true of is lost on its way.

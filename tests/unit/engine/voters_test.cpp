@@ -6,6 +6,7 @@
 #include "catch.hpp"
 
 #include "base/random.hpp"
+#include "kernel/leader/succession.hpp"
 #include "kernel/leader/voters.hpp"
 
 using namespace coterie;
@@ -420,6 +421,32 @@ TEST_CASE("a third zone that joins late gets a vote") {
                       fit(5, "y"), fit(6, "y"), fit(7, "y"), fit(8, "z")};
   members.back().active = GENERATE(true, false);
   CHECK(settled(conf({1, 2, 3, 4, 5}, {6, 7}), members).voters == ids({1, 2, 4, 5, 8}));
+}
+
+TEST_CASE("standbys that cannot take a vote leave room for one that can") {
+  auto members = fit_up_to(6);
+  members[2] = dead(3, 1min);
+  auto table = table_of(conf({1, 2, 3}, {4, 5}), n(1), members);
+  const bool has_faulty_links = GENERATE(true, false);
+  for (const auto id : ids({4, 5})) {
+    if (has_faulty_links) {
+      for (const auto voter : table.conf.voters) table.unreliable_links.push_back({{id, voter}, "", true});
+    } else {
+      table.members[id].backlog = 5'000;
+      table.members[id].behind_for = 1min;
+    }
+  }
+  const voter_rules rules{.max_voters = 3};
+  table.conf = choose_voters(table, {n(1)}, rules).value();
+  CHECK(table.conf == conf({1, 2, 3}, {4, 5, 6}));
+  CHECK(choose_voters(table, {n(1)}, rules).value().voters == ids({1, 2, 6}));
+}
+
+TEST_CASE("a stopping voter does not count on a standby that cannot carry the log") {
+  auto table = table_of(conf({1, 2, 3}, {4}), n(2), fit_up_to(4));
+  CHECK(votes_can_move(table));
+  for (const auto voter : table.conf.voters) table.unreliable_links.push_back({{n(4), voter}, "", true});
+  CHECK(!votes_can_move(table));
 }
 
 TEST_CASE("two are kept ready, the others observe") {
