@@ -181,6 +181,8 @@ test('sim_pairs', sim, args: ['--pairs', '--reloads', '--seeds', '10', '--repeat
   suite: 'sim', timeout: 300)
 # The runs that a job owes from before the time was set back delay those of other jobs.
 test('sim_pairs_time_goes_back', sim, args: ['--pairs', '--reloads', '--seed', '95000321', '--once'], suite: 'sim')
+# A job is replaced while it misses over 1,000 times, of which some were claimed before the time was set back.
+test('sim_pairs_claimed_times', sim, args: ['--pairs', '--seed', '128300149', '--once'], suite: 'sim')
 # Seeds above 1,000 add queue controls and a pipeline of transactions.
 test('sim_controls', sim, args: ['--queues', '--first', '1001', '--seeds', '7', '--repeat-every', '7', '--marks', files('control_marks.txt')],
   suite: ['sim', 'quick'], timeout: 300)

@@ -14,8 +14,8 @@ bool is_past(const calendar::schedule& when, wall_time now) {
 }
 
 /// Where more have to wait than may, the newest do.
-void skip_surplus(schedule_job& job, const job_record& old, const limits& max) {
-  const auto waits = [](const fire_job& f) { return !f.what && !f.owner; };
+template <class Waits>
+void skip_surplus(schedule_job& job, const job_record& old, const limits& max, const Waits& waits) {
   const auto waiting = static_cast<std::size_t>(std::ranges::count_if(job.due, waits));
   auto surplus = waiting - std::min(waiting, max.running_per_job - std::min(max.running_per_job, old.owed.size()));
   for (auto& f : job.due)
@@ -78,7 +78,9 @@ void job_table::prepare(const machine& m, command& c, const outlook& look) const
   if (is_one_time(old->config) && job->next && !m.runnable(old->config.runner))
     for (auto& f : job->due)
       if (!f.what && f.scheduled + delay_of(*old) + short_wait < look.now) f.what = outcome::skipped;
-  skip_surplus(*job, *old, max);
+  // A time that was claimed before the clock was set back is not owed again, so it needs no room.
+  skip_surplus(*job, *old, max,
+               [&](const fire_job& f) { return !f.what && !f.owner && !is_claimed(*old, f.scheduled); });
 }
 
 }  // namespace coterie::machine
