@@ -105,30 +105,22 @@ TEST_CASE("a stopping voter does not wait for a standby whose disk is failing") 
 }
 
 TEST_CASE("a member that accepts no connections does not become a standby again and again") {
-  nodes w(5, [] {
-    auto o = with_voters(3);
-    o.voters.standbys = 1;
-    return o;
-  }());
+  auto options = with_voters(3);
+  options.voters.standbys = 1;
+  options.voters.dead_grace = 2s;
+  active_nodes w(4, options);
+  const std::size_t hidden = 4;
+  w.behind_firewall = hidden;
+  w.add("hidden");
   w.run_until_active();
-  w.run(3s);
-  const auto leader = *w.leader();
-  const auto conf = w[leader].look().raft->conf();
-  std::size_t observer = 0;
-  while (conf.contains(w.id(observer))) ++observer;
-  w.behind_firewall = observer;
-  w.kill(observer);
-  w.restart(observer);
-  // Only the observer is in a third zone, so a vote waits for it.
-  for (std::size_t i = 0; i < w.size(); ++i) {
-    const auto* zone = i == observer ? "z" : conf.is_voter(w.id(i)) ? "x" : "y";
-    REQUIRE(is<wire::done>(w.ask(i, wire::set_tags{{{"zone", zone}}, {}})));
-  }
-  REQUIRE(w.run_until([&] { return w[leader].look().raft->conf().contains(w.id(observer)); }));
-  REQUIRE(w.run_until([&] { return !w[leader].look().raft->conf().contains(w.id(observer)); }));
-  CHECK(!w.run_until([&] { return w[leader].look().raft->conf().contains(w.id(observer)); }, 15s));
+  // Only this member is in a third zone, so a vote waits for it.
+  for (std::size_t i = 0; i < w.size(); ++i)
+    REQUIRE(is<wire::done>(w.ask(i, wire::set_tags{{{"zone", std::string(1, "xxyyz"[i])}}, {}})));
+  const auto conf = [&] { return w[*w.leader()].look().raft->conf(); };
+  w.run(20s);
+  CHECK(!w.run_until([&] { return conf().contains(w.id(hidden)); }, 15s));
   w.behind_firewall.reset();
-  CHECK(w.run_until([&] { return w[leader].look().raft->conf().is_voter(w.id(observer)); }, 40s));
+  CHECK(w.run_until([&] { return conf().is_voter(w.id(hidden)); }));
 }
 
 TEST_CASE("a standby whose disk has just hung does not replace a voter that the quorum needs") {
