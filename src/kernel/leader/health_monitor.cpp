@@ -229,8 +229,8 @@ void health_monitor::test_addresses() {
                 [&](const auto& test) { return !is_unconfirmed(test.first, now - test.second >= address_timeout); });
   for (const auto id : k_.links.connected()) {
     const auto* record = k_.replica->machine().member(id);
-    if (record != nullptr && !record->removed && unconfirmed_since_.size() < max_tested_addresses &&
-        is_unconfirmed(id, false))
+    const bool has_room = unconfirmed_since_.size() < max_tested_addresses || conf.is_learner(id);
+    if (record != nullptr && !record->removed && has_room && is_unconfirmed(id, false))
       unconfirmed_since_.try_emplace(id, now);
   }
   for (const auto& [id, since] : unconfirmed_since_) {
