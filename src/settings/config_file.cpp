@@ -76,12 +76,15 @@ texts texts_in(const file_entry& e) {
 /// that were appended to the file.
 pairs open_table_in(const file_entry& e, texts& warnings) {
   const auto& table = *e.value.as_table();
+  // Only a header stands on a line before the first key. An inline table and a dotted key do not.
+  bool has_header = true;
+  for (const auto& [k, v] : table) has_header = has_header && v.source().begin.line > table.source().begin.line;
   pairs all;
   for (const auto& [k, v] : table) {
     const file_entry item{v, e.file, std::string(k.str())};
     auto name = item.key;
     std::ranges::replace(name, '_', '-');
-    if (!table.is_inline() && find(name) != nullptr) {
+    if (has_header && find(name) != nullptr) {
       const auto misplaced =
           fmt::format(" is below [{}], so it is not read as a setting: move it above the first table", e.key);
       if (!v.is_string()) item.wrong(misplaced);

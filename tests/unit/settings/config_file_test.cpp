@@ -26,9 +26,10 @@ cluster = "shop"
   CHECK_THAT(v.warnings[1], ContainsSubstring("c.toml: line 3: session_ttl is below [tag]"));
 }
 
-TEST_CASE("an inline table may use the name of a setting") {
+TEST_CASE("a table without a header may use the name of a setting") {
+  const std::string text = GENERATE(R"(tag = {cluster = "blue"})", "tag.zone = \"a\"\ntag.cluster = \"blue\"");
   values v;
-  REQUIRE(read_config_file(v, {"c.toml", R"(tag = {cluster = "blue"})"}));
+  REQUIRE(read_config_file(v, {"c.toml", text}));
   CHECK(v.tags.at("cluster") == "blue");
   CHECK(v.warnings.empty());
 }
