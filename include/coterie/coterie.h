@@ -444,8 +444,8 @@ int coterie_queue_work_deliveries(coterie_node*, const char* queue, uint32_t con
                                   void* user, coterie_subscription**);
 /* Changes options of a queue for all nodes, and creates the queue if necessary. Each item has an option's `name` and
  * its `number`: attempts, backoff, max_backoff, dedup_window, max_entries, max_bytes, warn_length or warn_age. See
- * docs/reference/queues.md. Other options keep their values, but two simultaneous changes can overwrite each other.
- * Fails with COTERIE_BAD_ARGUMENT, and changes nothing, if a name is unknown or a value is invalid. */
+ * docs/reference/queues.md. Other options keep their values, but max_backoff rises to the backoff. Simultaneous changes
+ * can overwrite each other. Fails with COTERIE_BAD_ARGUMENT, and changes nothing, if a name or value is invalid. */
 coterie_call* coterie_queue_set_options(coterie_node*, const char* queue, const coterie_item* options, size_t count);
 /* Reads a queue's options, one item each, with `name` and `number`. A queue that does not exist has the defaults. */
 coterie_call* coterie_queue_get_options(coterie_node*, const char* queue);

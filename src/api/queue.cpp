@@ -108,7 +108,9 @@ async_call<void> change_queue_options(const queue& q, std::function<void(queue_o
     auto options = stored.value_or(queue_options());
     change(options);
     if (options == stored) return result<void>();
-    return wire::request(wire::set_queue{name, to_machine(options)});
+    auto changed = to_machine(options);
+    changed.longest_pause = options.longest_pause;  // to_machine() takes the default for a value that is not set.
+    return wire::request(wire::set_queue{name, changed});
   };
   errand<void> steps(wire::list_queues{q.name()}, next);
   steps.has_effect = true;

@@ -3,6 +3,7 @@
 #include <atomic>
 #include <exception>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <system_error>
 #include <utility>
@@ -25,6 +26,8 @@ struct snapshot_order {
 
 result<snapshot_info> write_snapshot(node_core& n, const snapshot_order& order, const std::atomic<bool>& is_cancelled) {
   if (const auto ok = n.calls.may_wait(); !ok) return tl::unexpected(ok.error());
+  const auto cancelled = fail(errc::closed, "the snapshot was cancelled");
+  if (is_cancelled) return cancelled;
   staged_file file(order.file);
   if (const auto ok = file.create(); !ok) return tl::unexpected(ok.error());
   auto summary = stream_snapshot(
@@ -33,10 +36,12 @@ result<snapshot_info> write_snapshot(node_core& n, const snapshot_order& order, 
         return answer_as<wire::snapshot_page>(n.calls.ask_any(r, {}, order.timeout));
       },
       [&](byte_view frame) -> result<void> {
-        if (is_cancelled) return fail(errc::closed, "the snapshot was cancelled");
+        if (is_cancelled) return cancelled;
         return file.write(frame);
       });
   if (!summary) return tl::unexpected(summary.error());
+  if (const auto ok = file.sync(); !ok) return tl::unexpected(ok.error());
+  if (is_cancelled) return cancelled;
   if (const auto ok = file.finish(); !ok) return tl::unexpected(ok.error());
   return maker::wrap<snapshot_info>(std::move(*summary));
 }
@@ -55,6 +60,9 @@ class snapshot_call final : public call_state {
 
   void run() noexcept {
     try {
+      // The file system may block this thread until after the node has closed.
+      const std::stop_callback on_close(node_->abandons_snapshots(),
+                                        [this] { end(tl::unexpected(node_closed(true))); });
       end(write_snapshot(*node_, order_, is_over_));
     } catch (const std::exception& e) {
       end(fail(errc::unavailable, fmt::format("the snapshot cannot be saved ({}): try again", e.what())));

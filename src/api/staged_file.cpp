@@ -80,6 +80,8 @@ result<void> staged_file::write(byte_view data) {
   return {};
 }
 
+result<void> staged_file::sync() { return ::fsync(fd_) == 0 ? result<void>() : failure_of(errno); }
+
 result<void> staged_file::finish() {
   const char *from = temporary_.c_str(), *to = name_.c_str();
   if (::fsync(fd_) != 0 || !(replaces_ ? ::rename(from, to) == 0 : rename_without_replacing(from, to)))

@@ -24,6 +24,7 @@ class staged_file {
   const char* temporary_name() const { return temporary_.c_str(); }
   result<void> create();
   result<void> write(byte_view);
+  result<void> sync();
   /// Syncs the file and gives it its name. With if_exists::fail, a file that has appeared meanwhile is kept too.
   result<void> finish();
 

@@ -44,7 +44,11 @@ TEST_CASE("C changes only the options of a queue that it names") {
   CHECK(set_options(w.n, {{"backoff", UINT64_MAX}}) == COTERIE_BAD_ARGUMENT);
   CHECK(set_options(w.n, {{"max_entries", 0}}) == COTERIE_BAD_ARGUMENT);
   CHECK(end_of(coterie_queue_set_options(w.n, "mail", nullptr, 1)) == COTERIE_BAD_ARGUMENT);
+  CHECK(set_options(w.n, {{"backoff", 7'200'000}, {"max_backoff", 3'600'000}}) == COTERIE_BAD_ARGUMENT);
   CHECK(get_options(w.n) == all);
+
+  REQUIRE(set_options(w.n, {{"backoff", 9}}) == COTERIE_OK);
+  CHECK(get_options(w.n).at("max_backoff") == 9);
 }
 
 TEST_CASE("a C handler receives the attempt and the other details of a delivery") {

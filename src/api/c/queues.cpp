@@ -56,8 +56,10 @@ std::function<void(queue_options&)> change_of_options(std::span<const coterie_it
   queue_options given;
   std::vector<named_queue_option> named;
   for (const auto& item : items) named.push_back(set_queue_option(given, item));
-  return [given, named](queue_options& options) {
+  const bool sets_max_backoff = std::ranges::count(named, "max_backoff", &named_queue_option::name) > 0;
+  return [given, named, sets_max_backoff](queue_options& options) {
     for (const auto& option : named) std::visit([&](auto member) { options.*member = given.*member; }, option.member);
+    if (!sets_max_backoff) options.longest_pause = std::max(options.longest_pause, options.pause);
   };
 }
 

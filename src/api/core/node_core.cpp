@@ -224,6 +224,7 @@ void node_core::finish(ms patience) {
   if (!workers_.stop(workers_.wait_idle({}) ? idle_patience : patience)) warn_of("a queue handler");
   // A snapshot fails at its next page, and then removes its temporary file.
   if (!snapshots_.stop(idle_patience)) warn_of("the write of a snapshot file");
+  abandons_snapshots_.request_stop();
   if (!life.stop_work(patience)) warn_of("a task of bound_executor()");
   std::vector<std::function<void()>> closers;
   {

@@ -8,6 +8,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <utility>
 #include <vector>
@@ -70,6 +71,8 @@ class node_core : public std::enable_shared_from_this<node_core> {
   void add_worker_threads(std::int64_t more) noexcept;
   /// Its threads write the files of node::async_save_snapshot().
   runtime::run_pool& snapshots() noexcept { return snapshots_; }
+  /// Its stop is requested when the node no longer waits for the threads that write snapshots.
+  std::stop_token abandons_snapshots() const noexcept { return abandons_snapshots_.get_token(); }
   result<std::filesystem::path> folder(local_folder);
   result<std::filesystem::path> folder(shared_folder);
   /// What this process knows of one of the node's journal cursors. Its address marks a thread that uses the cursor.
@@ -101,6 +104,7 @@ class node_core : public std::enable_shared_from_this<node_core> {
   std::unique_ptr<runtime::lease_watch> watch_;
   running_terms election_terms_;
   runtime::run_pool runs_, local_runs_, candidates_, workers_, snapshots_;
+  std::stop_source abandons_snapshots_;
   std::unique_ptr<runtime::api_server> http_;     // ends after the driver, which calls it
   std::shared_ptr<runtime::shared_home> shared_;  // null without one; set once
 
