@@ -157,7 +157,7 @@ def page(nodes, plain):
         b.open(f"http://127.0.0.1:{plain}/")
         check("the page asks for a token", shows("requires an API token"))
         enter("cot_look_" + "0" * 64)
-        check("a wrong one is refused", shows("token is unknown"))
+        check("a wrong one is refused", shows("token is not valid"))
         enter(token(nodes, "watcher", "--role", "read"))
         offered = "[...document.querySelectorAll('[data-act]')].map(b => b.dataset.act)"
         check("a read token sees no actions", shows("night & <day>") and b.run(offered) == [], b.run(offered))
