@@ -69,8 +69,8 @@ queue_item queue_item_of(const char* type, const char* message, std::size_t size
                          std::int64_t delay) {
   return {.type = std::string(text_of(type)),
           .message = std::string(bytes_of(message, size)),
-          .key = key == nullptr ? "" : key,
-          .group = group == nullptr ? "" : group,
+          .key = or_empty(key),
+          .group = or_empty(group),
           .delay = ms(delay)};
 }
 

@@ -145,6 +145,7 @@ int guarded(F f) noexcept {
 void need(bool is_there, const char* what);
 std::string_view text_of(const char*);
 std::string_view bytes_of(const void*, std::size_t size);
+inline std::string or_empty(const char* text) { return text == nullptr ? "" : text; }
 /// `key` and `group` may be NULL.
 queue_item queue_item_of(const char* type, const char* message, std::size_t size, const char* key, const char* group,
                          std::int64_t delay);

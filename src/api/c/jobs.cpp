@@ -338,7 +338,7 @@ coterie_call* coterie_job_abandon(coterie_node* n, const char* id) {
 coterie_call* coterie_job_list(coterie_node* n, const char* runner) {
   using namespace coterie;
   return c::begin_call(
-      n, [&](node& x) { return x.jobs().async_jobs(runner == nullptr ? "" : runner); },
+      n, [&](node& x) { return x.jobs().async_jobs(c::or_empty(runner)); },
       [](std::vector<job_details> all) {
         c::gift g;
         for (auto& j : all)

@@ -15,8 +15,6 @@ coterie_item item_of(const std::string& name, const std::string& value, std::uin
   return {name.c_str(), value.c_str(), value.size(), number, more};
 }
 
-std::string or_empty(const char* text) { return text == nullptr ? "" : text; }
-
 gift gift_of(lock_lease lease) {
   const auto fence = lease.fence();
   return {.number = fence, .lease = std::move(lease)};

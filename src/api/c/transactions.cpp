@@ -152,7 +152,7 @@ coterie_call* coterie_journal_append_fenced(coterie_node* n, const char* lock, s
   return c::begin_call(n, [&](node& x) {
     const auto item = c::journal_item_of(type, message, size);
     append_options options;
-    options.only_with(c::lock_named(lock, fence)).idempotency_key(key == nullptr ? "" : key);
+    options.only_with(c::lock_named(lock, fence)).idempotency_key(c::or_empty(key));
     return x.open_journal(c::text_of(journal)).async_append(item, options);
   });
 }
