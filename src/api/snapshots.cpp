@@ -42,7 +42,7 @@ result<snapshot_info> write_snapshot(node_core& n, const snapshot_order& order, 
   if (!summary) return tl::unexpected(summary.error());
   if (const auto ok = file.sync(); !ok) return tl::unexpected(ok.error());
   if (is_cancelled) return cancelled;
-  if (const auto ok = file.finish(); !ok) return tl::unexpected(ok.error());
+  if (const auto ok = file.publish(); !ok) return tl::unexpected(ok.error());
   return maker::wrap<snapshot_info>(std::move(*summary));
 }
 

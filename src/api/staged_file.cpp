@@ -82,10 +82,9 @@ result<void> staged_file::write(byte_view data) {
 
 result<void> staged_file::sync() { return ::fsync(fd_) == 0 ? result<void>() : failure_of(errno); }
 
-result<void> staged_file::finish() {
+result<void> staged_file::publish() {
   const char *from = temporary_.c_str(), *to = name_.c_str();
-  if (::fsync(fd_) != 0 || !(replaces_ ? ::rename(from, to) == 0 : rename_without_replacing(from, to)))
-    return failure_of(errno);
+  if (!(replaces_ ? ::rename(from, to) == 0 : rename_without_replacing(from, to))) return failure_of(errno);
   is_staged_ = false;
   return sync_name(name_);
 }

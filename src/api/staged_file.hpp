@@ -10,7 +10,7 @@
 namespace coterie::detail {
 
 /// Writes to a temporary file, NAME.XXXXXX.part, which only this user can read. The destructor removes that file unless
-/// finish() has renamed it.
+/// publish() has renamed it.
 class staged_file {
  public:
   enum class if_exists { fail, replace };
@@ -25,8 +25,8 @@ class staged_file {
   result<void> create();
   result<void> write(byte_view);
   result<void> sync();
-  /// Syncs the file and gives it its name. With if_exists::fail, a file that has appeared meanwhile is kept too.
-  result<void> finish();
+  /// Gives the file its name, after sync(). With if_exists::fail, a file that has appeared meanwhile is kept too.
+  result<void> publish();
 
  private:
   tl::unexpected<failure> failure_of(int error) const;

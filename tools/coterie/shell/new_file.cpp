@@ -46,7 +46,8 @@ new_file::~new_file() { remove_unfinished_file(); }
 void new_file::write(byte_view data) { require_written(file_.write(data)); }
 
 void new_file::finish() {
-  require_written(file_.finish());
+  require_written(file_.sync());
+  require_written(file_.publish());
   unfinished_file = nullptr;
 }
 
