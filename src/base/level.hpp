@@ -168,6 +168,8 @@ inline constexpr feature_level exact_farewells = 10;
 inline constexpr feature_level separate_automatic_keys = 10;
 /// An operator can remove one cursor of a named instance, or move it past its gap.
 inline constexpr feature_level edited_cursors = 10;
+/// An operator can set the key-value store's quotas.
+inline constexpr feature_level kv_quotas = 10;
 }  // namespace level_with
 
 }  // namespace coterie

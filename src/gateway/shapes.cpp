@@ -396,7 +396,10 @@ constexpr auto all_shapes = std::to_array<shape>({
      "warnings:[string] voters:integer voters_in_contact:integer may_fail:integer? role:string parent:string? "
      "depth:integer children:integer boot:integer version:string passive:[string] counters:object level:integer "
      "level_supported:integer level_waits_for:[string] other_clusters:[object] leader_reason:string? "
-     "lead_zone:string? conditions?:[health_condition]"},
+     "lead_zone:string? conditions?:[health_condition] quotas?:[quota]"},
+    {"quota",
+     "A limit of the cluster and its usage. docs/reference/limits.md lists the names. A token with prefixes sees none.",
+     "name:string description:string used:integer max:integer"},
     {"replaceable", "Whether one node can be stopped safely, how many voters may fail, and the reason if none can.",
      "replaceable:boolean may_fail:integer why:string?"},
     {"directories", "Absolute paths on the node's machine. A directory that is not configured is null.",
@@ -437,8 +440,8 @@ constexpr auto all_shapes = std::to_array<shape>({
      "active?:boolean drain_ms?:integer tags?:object"},
     {"cluster_patch",
      "Changes to the cluster. `leader` names the next Raft leader. `hold_level` makes this node prevent the feature "
-     "level from rising.",
-     "leader?:string hold_level?:boolean"},
+     "level from rising. `max_kv_keys` and `max_kv_bytes` are the quotas of the key-value store.",
+     "leader?:string hold_level?:boolean max_kv_keys?:integer max_kv_bytes?:integer"},
     {"token_order",
      "A token to create. `names` limits it to names with one of these prefixes, and `ends` is its expiry time.",
      "role:(read|write|operate) names?:[string] ends?:time"},

@@ -12,6 +12,7 @@
 #include "kernel/log/replica.hpp"
 #include "kernel/members/key_names.hpp"
 #include "kernel/requests/outbox.hpp"
+#include "node/quotas.hpp"
 #include "services/queues/queues.hpp"
 
 namespace coterie::engine {
@@ -101,6 +102,7 @@ wire::status_info reporter::status() const {
     s.place.children = static_cast<std::uint32_t>(all_.relay.children());
     s.has_recovered = has_had_session_ || all_.reads.age().has_value();
     s.is_restored = all_.genesis && is_restored(all_.genesis->state(), all_.replica->machine());
+    s.quotas = quotas_of(all_.replica->machine(), ctx_.now.wall);
   }
   all_.health.add_to(s);
   for (const counters* c : std::initializer_list<const counters*>{&ctx_.stats, &all_.members.stats()})

@@ -188,6 +188,9 @@ json to_json(const wire::status_info& s) {
                           {"count", c.count},
                           {"summary", c.summary},
                           {"remedy", c.remedy}});
+  auto& quotas = all["quotas"] = json::array();
+  for (const auto& q : s.quotas)
+    quotas.push_back({{"name", q.name}, {"description", q.description}, {"used", q.used}, {"max", q.max}});
   auto& others = all["other_clusters"] = json::array();
   for (const auto& o : s.other_clusters)
     others.push_back({{"id", o.id.str()}, {"node", o.node}, {"address", o.at.str()}, {"since", rfc3339(o.since)}});

@@ -189,6 +189,12 @@ void add_journal(families& f, const wire::journal_info& j, const std::string& no
           seconds(waited).count(), l);
 }
 
+void add_quota(families& f, const wire::quota& q) {
+  const labels l{{"quota", q.name}};
+  f.gauge("quota_used", "Usage of a quota of the cluster; coterie cluster quotas describes them", number(q.used), l);
+  f.gauge("quota_max", "Usage of a quota beyond which the cluster refuses more", number(q.max), l);
+}
+
 // Prometheus has a label `job` of its own.
 void add_job(families& f, const wire::job_success& j) {
   const labels l{{"job_id", j.id}};
@@ -277,6 +283,7 @@ std::string metrics(const wire::status_info& s, const wire::member_list& all, co
   f.gauge("budget_limit_bytes", "The memory budget for requests, responses and watches", present(budget_limit));
   f.gauge("budget_used_bytes", "The part of the memory budget that is reserved or in use", present(budget_used));
   f.gauge("budget_waiting", "Requests that are waiting for the memory budget", present(budget_waiting));
+  for (const auto& q : s.quotas) add_quota(f, q);
   for (const auto& q : services.queues) add_queue(f, q);
   // A restarted node first shows an older state, and Prometheus would take a lower total for a counter reset.
   if (s.has_recovered)

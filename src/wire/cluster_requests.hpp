@@ -60,6 +60,13 @@ struct other_cluster {
   friend bool operator==(const other_cluster&, const other_cluster&) = default;
 };
 
+/// A limit of the replicated state, and its usage in this node's replica (docs/reference/limits.md).
+struct quota {
+  std::string name;  ///< It ends with `_bytes` if that is the unit.
+  std::string description;
+  std::uint64_t used = 0, max = 0;
+};
+
 struct status_info {
   std::string cluster, node, leader, version;
   node_phase state = node_phase::unknown;
@@ -88,6 +95,7 @@ struct status_info {
   std::uint64_t without_quorum_ms = 0;
   wire::conditions conditions{};  ///< The most severe come first.
   wall_time only_copy_since{};    ///< It is zero without the condition `only_copy`.
+  std::vector<quota> quotas{};    ///< It is empty on a node without a replica.
 
   static constexpr std::size_t payload_size() { return 0; }
 };

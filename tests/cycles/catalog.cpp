@@ -61,6 +61,7 @@ cycle_body settings(quiet_node& n) {
     for (const bool is_set : {true, false}) {
       n.ask(wire::set_read_lease{is_set ? 100ms : 0ms});
       n.ask(wire::hold_level{is_set});
+      n.ask(wire::set_kv_quotas{{is_set ? 3'000'000 : 2'000'000, is_set ? 9ull << 30 : 8ull << 30}});
       n.ask(wire::set_places{is_set ? 1 : machine::usual_places});
       if (is_set) n.rest();
     }

@@ -17,6 +17,7 @@ PATTERNS = {
     "Use a node in another process": r"^(\w*connect|--node|GET /v1/status)$",
     "List and watch the members": r"watch_members|GET /v1/members|coterie members --watch",
     "Read the health conditions": r"health_condition|^conditions$|coterie status",
+    "Read the quotas, and set those of the store": r"max.kv.keys|quotas$",
     "Passivate a node, also across restarts": r"passivate_until_activated|passive_until|passivate_node|update_node|PATCH /v1/node|coterie passivate",
     "Change a running node's tags": r"set_tags|node_tags|update_node|PATCH /v1/node|coterie tag",
     "Take a snapshot": r"save_snapshot|/v1/snapshot|cluster snapshot",

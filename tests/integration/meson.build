@@ -75,6 +75,7 @@ scripts = [
   'unread.py',
   'verify.py',
   'program_packages.py',
+  'quotas.py',
   'rejoin.py',
   'replace.py',
   'replaced_cluster.py',

@@ -218,6 +218,7 @@ def locks_and_instances(ui, api):
         api.must("POST", "session/locks/shop.deploy", headers={"Coterie-Session": session["handle"], "Coterie-Sequence": "1 0 0"}, label="next")
         ui.go("locks")
         ui.shows("the overview has the instance's address", "#instances", address)
+        ui.shows("and the quota that its session counts against", "#quotas", "client sessions of the cluster")
         ui.click("shop.deploy", "#locks")
         ui.shows("a lock has its holder", ".holders tbody tr", [f"a {MARKUP} {fence} Break lock"])
         ui.shows("and its waiter", ".waiters tbody tr", ["shop/web-1 next exclusive"])

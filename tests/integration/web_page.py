@@ -62,7 +62,7 @@ def any_cluster(b, address, what):
     shown = {" ".join(n.split()) for n in rows(b, "members")}
     check(f"{what}: it shows those that the node knows", shown == names if len(names) <= 16 else len(shown) == 16 and shown < names, shown ^ names)
     check(f"{what}: each section has its heading", b.run("[...document.querySelectorAll('h2')].map(h => h.textContent)") ==
-          ["Members", "Events", "Jobs", "Queues", "Locks", "Journals", "Caches", "Instances"], text(b, "main"))
+          ["Members", "Events", "Jobs", "Queues", "Locks", "Journals", "Caches", "Instances", "Quotas"], text(b, "main"))
     for width in (1400, 800, 390, 320):
         b.look(width)
         over = b.run("document.documentElement.scrollWidth - document.documentElement.clientWidth")
@@ -97,6 +97,8 @@ def calm(b, at):
           consumers == [["shop.audit", "mail", "a", "7 (gap)"], ["shop.audit", "index", "store/web-1", "~40"]], consumers)
     check("instances have their state and what they hold",
           rows(b, "instances")["store/web-1"][1:] == ["active", "10.0.1.1:8080", "zone=eu-1", "shop.deploy", "4", "1"], rows(b, "instances"))
+    quotas = [["keys of the key-value store", "1 700 000", "2 000 000", "85%"], ["bytes of values of the key-value store", "512 MiB", "8 GiB", "6%"]]
+    check("quotas have their usage and maximum", list(rows(b, "quotas").values()) == quotas, rows(b, "quotas"))
     check("caches have what each node got and sent", rows(b, "caches")["prices"][1] == "911 / 8", rows(b, "caches"))
     press(b, "By node")
     check("the timeline can have a row for each node", list(rows(b, "jobs")) == list("abcde"), rows(b, "jobs"))
@@ -252,7 +254,7 @@ def much_and_nothing(b, at):
 def hostile(b, at):
     show(b, f"{at}/hostile/")
     evil = mock.EVIL
-    for section in ("members", "jobs", "queues", "locks", "journals", "caches"):
+    for section in ("members", "jobs", "queues", "locks", "journals", "caches", "quotas"):
         check(f"markup as a name is text in {section}", evil in rows(b, section), list(rows(b, section)))
     check("markup is text in instances", rows(b, "instances")["store/web-1"][4] == evil, rows(b, "instances"))
     check("as a tag, too", any(evil in r[8] for r in rows(b, "members").values()), rows(b, "members"))

@@ -202,6 +202,8 @@ int cluster_transfer(const common&, const std::string& node);
 int cluster_read_lease(const common&, std::optional<ms> lease);
 /// Without a zone it shows what is set; an empty one: any.
 int cluster_lead_from(const common&, std::optional<std::string> zone);
+/// Sets the key-value store's quotas that are given, and shows all quotas.
+int cluster_quotas(const common&, std::optional<std::uint64_t> max_kv_keys, std::optional<std::uint64_t> max_kv_bytes);
 struct cluster_init_options {
   std::vector<std::string> without;  ///< seeds
   std::string discard;               ///< a record

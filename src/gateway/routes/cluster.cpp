@@ -9,6 +9,7 @@
 #include "render/cluster.hpp"
 #include "render/items.hpp"
 #include "secure/tokens.hpp"
+#include "services/kv/protocol.hpp"
 #include "services/tokens/protocol.hpp"
 
 namespace coterie::gateway {
@@ -68,7 +69,7 @@ void show_brief_status(exchange& x) {
 
 void show_status(exchange& x) {
   x.ask(wire::get_status{}, [&x](wire::status_info s) {
-    if (!x.who.names.empty()) s.warnings.clear(), s.conditions.clear();  // They name jobs and queues.
+    if (!x.who.names.empty()) s.warnings.clear(), s.conditions.clear(), s.quotas.clear();  // They name jobs and queues.
     x.reply(render::to_json(s));
   });
 }
@@ -138,6 +139,10 @@ void patch_cluster(exchange& x) {
   const auto a = x.body("cluster_patch");
   std::vector<node_order> orders;
   if (a.has("hold_level")) orders.push_back({wire::hold_level{a.flag("hold_level")}});
+  machine::set_kv_quotas quotas;
+  if (a.has("max_kv_keys")) quotas.max_keys = a.number("max_kv_keys");
+  if (a.has("max_kv_bytes")) quotas.max_bytes = a.number("max_kv_bytes");
+  if (quotas.max_keys || quotas.max_bytes) orders.push_back({wire::set_kv_quotas{quotas}});
   if (a.has("leader")) orders.push_back({wire::transfer_leadership{a.text("leader")}});
   carry_out(x, std::move(orders));
 }
@@ -229,8 +234,8 @@ std::span<const route> cluster_routes() {
       {.method = "PATCH", .path = "node", .needs = role::operate, .serve = patch_node,
        .help = "Activate or passivate this node, or change its tags.", .body = "node_patch", .answer = "status"},
       {.method = "PATCH", .path = "cluster", .needs = role::operate, .serve = patch_cluster,
-       .help = "Transfer the Raft leadership, or hold or release the feature level.", .body = "cluster_patch",
-       .answer = "status"},
+       .help = "Transfer the Raft leadership, hold or release the feature level, or set the store's quotas.",
+       .body = "cluster_patch", .answer = "status"},
       {.method = "DELETE", .path = "members/", .needs = role::operate, .serve = remove_member,
        .help = "Remove a member that is permanently down from the cluster.", .status = 204},
       {.method = "GET", .path = "tokens", .needs = role::operate, .serve = list_tokens,

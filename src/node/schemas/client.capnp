@@ -36,6 +36,7 @@ using import "/journals.capnp".ConsumerInfo;
 using import "/journals.capnp".JournalEntry;
 using import "/journals.capnp".JournalItem;
 using import "/kv.capnp".KvPage;
+using import "/kv.capnp".SetKvQuotas;
 using import "/kv.capnp".ValueInfo;
 using import "/locks.capnp".LockInfo;
 using import "/locks.capnp".LockUse;
@@ -438,6 +439,7 @@ struct Request $C.variant("wire") {
     editInstanceCursor @239 :EditCursor $C.member("edit");
     getCursors @240 :Text $C.name $C.member("journal");
     resumeCluster @241 :Text $C.name $C.member("id");
+    setKvQuotas @242 :SetKvQuotas $C.member("change");
   }
 }
 
@@ -546,6 +548,14 @@ struct Status {
   conditions @38 :List(HealthCondition) $C.omitEmpty;
   isRestored @39 :Bool;
   onlyCopySince @40 :Int64;
+  quotas @41 :List(Quota) $C.omitEmpty;
+}
+
+struct Quota {
+  name @0 :Text;
+  description @1 :Text;
+  used @2 :UInt64;
+  max @3 :UInt64;
 }
 
 struct OtherCluster {

@@ -19,6 +19,7 @@ using import "/jobs.capnp".OrderJob;
 using import "/jobs.capnp".RetimedJob;
 using import "/jobs.capnp".ScheduleJob;
 using import "/journals.capnp".JournalItem;
+using import "/kv.capnp".SetKvQuotas;
 using import "/queues.capnp".QueueAdd;
 using import "/queues.capnp".QueueChange;
 using import "/queues.capnp".QueueConfirmStop;
@@ -236,6 +237,7 @@ struct Command $C.variant("machine") {
     journalOwnRange @118 :UInt64 $C.member("start");
     pruneInstances @122 :PruneInstances $C.since("pruned_instances");
     editCursor @125 :EditCursor $C.since("edited_cursors");
+    setKvQuotas @126 :SetKvQuotas $C.since("kv_quotas");
   }
 }
 

@@ -10,6 +10,7 @@ import {choice, heardAt, memory, open, remember, reportTrouble, resetState, said
 import {drawEvents} from './overview/events.js';
 import {drawJobs} from './overview/jobs.js';
 import {drawMembers} from './overview/members.js';
+import {drawQuotas} from './overview/quotas.js';
 import {drawCaches, drawInstances, drawJournals, drawLocks, drawQueues} from './overview/services.js';
 import {drawFacts, drawTop, present} from './overview/summary.js';
 import {drawView, leaveIfDeleted, loadView, outdatedFor, resetView, viewData} from './views/current.js';
@@ -62,6 +63,7 @@ function draw() {
     drawJournals(said);
     drawCaches(said);
     drawInstances(said);
+    drawQuotas(said);
     drawEvents(events);
     put('withheld', explainWithheld());
     finishScroll();

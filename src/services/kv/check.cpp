@@ -13,6 +13,13 @@ result<void> check_value(const std::string& value, const limits& max) {
   return fail_too_large(fmt::format("the value has {} bytes, at most {} are allowed", value.size(), max.value_bytes));
 }
 
+result<void> check_quota(std::optional<std::uint64_t> wanted, const char* unit, std::uint64_t default_quota) {
+  const auto max = default_quota * max_kv_quota_factor;
+  if (!wanted || (*wanted >= 1 && *wanted <= max)) return {};
+  return fail(errc::bad_argument,
+              fmt::format("the key-value store's quota must be between 1 and {} {}, not {}", max, unit, *wanted));
+}
+
 struct kv_checker {
   const limits& max;
 
@@ -26,6 +33,10 @@ struct kv_checker {
     return c.value ? check_value(*c.value, max) : result<void>();
   }
   result<void> operator()(const end_kv&) const { return {}; }
+  result<void> operator()(const set_kv_quotas& c) const {
+    if (const auto r = check_quota(c.max_keys, "keys", max.kv_keys); !r) return r;
+    return check_quota(c.max_bytes, "bytes", max.kv_bytes);
+  }
 };
 
 }  // namespace

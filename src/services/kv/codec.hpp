@@ -18,5 +18,7 @@ template <>
 struct stored_as<machine::kv_text> : root<KvText> {
   static std::size_t size_of(const machine::kv_text& v) { return 512 + v.value.size(); }
 };
+template <>
+struct stored_as<machine::kv_quotas> : root<KvQuotas> {};
 
 }  // namespace coterie::wire::schema

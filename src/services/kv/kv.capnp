@@ -26,6 +26,22 @@ struct KvPage {
   most @3 :UInt32 $C.member("part.max");
 }
 
+struct SetKvQuotas {
+  maxKeys :union $C.since("kv_quotas") {
+    none @0 :Void;
+    some @1 :UInt64;
+  }
+  maxBytes :union $C.since("kv_quotas") {
+    none @2 :Void;
+    some @3 :UInt64;
+  }
+}
+
+struct KvQuotas {  # w
+  maxKeys @0 :UInt64;
+  maxBytes @1 :UInt64;
+}
+
 struct KvText {  # V, key of the kv store: the bytes of a long value
   key @0 :Text;
   value @1 :Data;

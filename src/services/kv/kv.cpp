@@ -85,7 +85,8 @@ std::optional<answer> kv_table::lacks_room(const turn& t, std::int64_t keys, std
                                            std::int64_t value_bytes) const {
   const auto all_keys = signed_size(values_.size()) + keys, all_bytes = signed_size(value_bytes_) + value_bytes;
   const auto full = [](std::int64_t wanted, const char* of, std::uint64_t most) {
-    return refuse(errc::limit, fmt::format("the kv store would have {} {}, at most {} are allowed: remove some keys",
+    return refuse(errc::limit, fmt::format("the kv store would have {} {}, at most {} are allowed: remove some keys, "
+                                           "or see coterie cluster quotas --help",
                                            wanted, of, most));
   };
   if (t.level < level_with::kv_on_disk) {
@@ -93,9 +94,27 @@ std::optional<answer> kv_table::lacks_room(const turn& t, std::int64_t keys, std
     if (wanted > signed_size(t.max.kv_memory_bytes)) return full(wanted, "bytes", t.max.kv_memory_bytes);
     return std::nullopt;
   }
-  if (keys > 0 && all_keys > signed_size(t.max.kv_keys)) return full(all_keys, "keys", t.max.kv_keys);
-  if (value_bytes > 0 && all_bytes > signed_size(t.max.kv_bytes)) return full(all_bytes, "bytes", t.max.kv_bytes);
+  const auto max = quotas(t.max);
+  if (keys > 0 && all_keys > signed_size(max.max_keys)) return full(all_keys, "keys", max.max_keys);
+  if (value_bytes > 0 && all_bytes > signed_size(max.max_bytes)) return full(all_bytes, "bytes", max.max_bytes);
   return std::nullopt;
+}
+
+// A quota below the usage is probably a mistake in the unit, and would make all new writes fail.
+answer kv_table::set_quotas(const turn& t, const set_kv_quotas& c) {
+  const auto too_low = [](std::uint64_t used, const char* unit, std::uint64_t max) {
+    return refuse(errc::bad_argument,
+                  fmt::format("the key-value store already has {} {}, so its quota cannot be {}: specify a larger "
+                              "quota, or remove keys first",
+                              used, unit, max));
+  };
+  const auto old = quotas(t.max);
+  const kv_quotas wanted{c.max_keys.value_or(old.max_keys), c.max_bytes.value_or(old.max_bytes)};
+  if (wanted.max_keys < values_.size()) return too_low(values_.size(), "keys", wanted.max_keys);
+  if (wanted.max_bytes < value_bytes_) return too_low(value_bytes_, "bytes of values", wanted.max_bytes);
+  quotas_ = wanted;
+  have_quotas_changed_ = true;
+  return done();
 }
 
 kv_table::unsaved_text& kv_table::mark(map::iterator it) {
@@ -190,6 +209,7 @@ void kv_table::restore(const kv_record& r) {
 }
 
 void kv_table::collect(std::vector<write>& out) {
+  if (std::exchange(have_quotas_changed_, false)) out.emplace_back(put{quotas_.value()});
   // Texts come before records.
   auto next_text = out.size();
   out.reserve(out.size() + unsaved());
@@ -210,6 +230,7 @@ void kv_table::collect(std::vector<write>& out) {
 
 void kv_table::add_to(digest_builder& d) const {
   for (const auto& [key, v] : values_) d.add('v', key, static_cast<const kv_value&>(v));
+  if (quotas_) d.add('w', quotas_->max_keys, quotas_->max_bytes);
 }
 
 }  // namespace coterie::machine

@@ -38,6 +38,7 @@ class kv_table final : public service_state {
   std::uint64_t bytes() const { return value_bytes_; }
   /// Returns the size that counts against limits::kv_memory_bytes.
   std::uint64_t memory_bytes() const;
+  kv_quotas quotas(const limits& max) const { return quotas_.value_or(kv_quotas{max.kv_keys, max.kv_bytes}); }
 
   /// `revision` is the counter.
   answer change(turn&, change_kv&&, std::uint64_t& revision);
@@ -63,7 +64,7 @@ class kv_table final : public service_state {
   void load(const machine&, const record&) override;
   void loaded(machine&) override;
   void collect(std::vector<write>&) override;
-  std::size_t unsaved() const override { return changed_.size() + unsaved_texts_; }
+  std::size_t unsaved() const override { return changed_.size() + unsaved_texts_ + (have_quotas_changed_ ? 1 : 0); }
   void add_to(digest_builder&) const override;
   void release(turn&, session_epoch, bool expired) override;
   void recall_work(turn&, const session_end&) override {}
@@ -74,6 +75,7 @@ class kv_table final : public service_state {
 
  private:
   friend class kv_draft;
+  answer set_quotas(const turn&, const set_kv_quotas&);
   /// No answer: there is room for so many keys more, and so many bytes of them and of values.
   std::optional<answer> lacks_room(const turn&, std::int64_t keys, std::int64_t key_bytes,
                                    std::int64_t value_bytes) const;
@@ -87,6 +89,8 @@ class kv_table final : public service_state {
   void unlink(map::const_iterator);
 
   map values_;
+  std::optional<kv_quotas> quotas_;
+  bool have_quotas_changed_ = false;  // since they were collected
   // Derived; the views are keys of values_.
   std::uint64_t key_bytes_ = 0, value_bytes_ = 0;
   std::set<std::pair<session_epoch, std::string_view>> owned_;  // what ends with a session

@@ -128,7 +128,17 @@ struct watch_kv {
   static constexpr operation traits() { return {access_mode::read, prerequisite::log, admitted::normally}; }
 };
 
-using kv_requests = type_list<set_kv, get_kv, page_kv, close_pages, watch_kv>;
+/// Sets the store's quotas for the whole cluster.
+struct set_kv_quotas {
+  machine::set_kv_quotas change;
+
+  using response_type = done;
+  static constexpr operation traits() {
+    return operation(access_mode::write, prerequisite::log, admitted::normally).from_level(level_with::kv_quotas);
+  }
+};
+
+using kv_requests = type_list<set_kv, get_kv, page_kv, close_pages, watch_kv, set_kv_quotas>;
 template <listed_in<kv_requests> T>
 struct request_list<T> : kv_requests {};
 

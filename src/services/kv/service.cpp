@@ -31,6 +31,7 @@ void kv_service::on_call(const admitted_call& c, wire::request& r) {
                [&](const wire::watch_kv& x) {
                  k.serve(c, [this, x](const ready_read& read) { watches.watch(read.id, x, k.replica->machine()); });
                },
+               [&](const wire::set_kv_quotas& x) { k.submit(c, x.change, respond_done()); },
            });
 }
 

@@ -16,6 +16,7 @@ answer kv_table::execute(turn& t, command_body& body) {
                         return change(t, std::move(c), t.globals.revision);
                       },
                       [&](const end_kv&) { return end(t, t.globals.revision); },
+                      [&](const set_kv_quotas& c) { return set_quotas(t, c); },
                   });
 }
 
@@ -38,6 +39,7 @@ std::optional<wall_time> kv_table::next_duty(const machine& m, wall_time now) co
 
 void kv_table::load(const machine&, const record& r) {
   if (const auto* value = get_if<kv_record>(&r)) restore(*value);
+  if (const auto* stored = get_if<kv_quotas>(&r)) quotas_ = *stored;
 }
 
 void kv_table::loaded(machine& m) {

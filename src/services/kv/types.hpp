@@ -78,7 +78,18 @@ struct end_kv {
   }
 };
 
-using kv_commands = type_list<change_kv, end_kv>;
+/// An operator can raise limits::kv_keys and limits::kv_bytes by at most this factor.
+inline constexpr std::uint64_t max_kv_quota_factor = 5;
+
+/// Changes the quotas that are given, or neither if one would be below its usage.
+struct set_kv_quotas {
+  std::optional<std::uint64_t> max_keys{}, max_bytes{};
+  static constexpr command_traits traits() {
+    return {level_with::kv_quotas, sender::any_node, effect::changes_data, resubmit::if_asked, own_entry};
+  }
+};
+
+using kv_commands = type_list<change_kv, end_kv, set_kv_quotas>;
 template <listed_in<kv_commands> T>
 struct command_list<T> : kv_commands {};
 result<void> check(kv_commands, const command_body&, const limits&);
@@ -122,7 +133,15 @@ struct kv_text {
   bytes storage_key() const { return kv_text_key(key); }
 };
 
-using kv_records = type_list<kv_record, kv_text>;
+/// The store has this record once an operator has set a quota. Until then, the quotas are those of `limits`.
+struct kv_quotas {
+  std::uint64_t max_keys = 0, max_bytes = 0;
+
+  static constexpr std::string_view key_classes = "w";
+  bytes storage_key() const { return class_key('w'); }
+};
+
+using kv_records = type_list<kv_record, kv_text, kv_quotas>;
 template <listed_in<kv_records> T>
 struct record_list<T> : kv_records {};
 

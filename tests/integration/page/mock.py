@@ -126,6 +126,8 @@ class world:
             "quorum": True, "voters": voters, "voters_in_contact": voters - bool(dead), "leader": leader, "term": 5 if leader == "d" else 4,
             "view_id": 8 if dead else 7, "commit_index": index, "applied_index": index, "level": 2,
             "conditions": [condition("member_unreachable", f"{dead} cannot be reached", "check the process")] if dead else [],
+            "quotas": [{"name": "kv_keys", "description": "keys of the key-value store", "used": 1_700_000, "max": 2_000_000},
+                       {"name": "kv_bytes", "description": "bytes of values of the key-value store", "used": 2**29, "max": 2**33}],
             "members": members, "jobs": {"total": len(jobs), "shown": jobs},
             "runs": sorted(runs, key=lambda r: r["scheduled"], reverse=True)[:300], "locks": {"total": len(locks), "shown": locks},
             "instances": {"total": 2, "shown": [
@@ -270,6 +272,7 @@ def hostile(now, start):
     d = json.loads(text_of)
     d["conditions"] = [condition(EVIL, EVIL, EVIL, EVIL, "queue", [EVIL, long_name]), condition(long_name, long_name, long_name)]
     d["members"][0]["broken_links"] = [broken_link(EVIL, long_name)]
+    d["quotas"] += [{"name": EVIL, "description": description, "used": 0, "max": 0} for description in (EVIL, long_name)]
     d["queues"]["shown"][0]["aside"] = 1
     d["queues"]["shown"][1].update(warning=EVIL, aside=1)
     d["locks"]["shown"][0]["holders"][0]["instance"] = EVIL + long_name

@@ -309,6 +309,30 @@ TEST_CASE("a broken lock's holder is notified when a snapshot grants the lock to
   CHECK(is<wire::done>(w.ask(behind, wire::release_lock{"deploy", fence})));
 }
 
+TEST_CASE("the store's quotas reach a node in a snapshot, and survive its restart") {
+  snapshot_world w(3, sessions_outlast_log());
+  const auto leader = *w.leader(), behind = (leader + 1) % 3;
+  const auto quotas = [&] {
+    std::map<std::string, std::uint64_t> all;
+    for (const auto& q : expect<wire::status_info>(w.ask(behind, wire::get_status{})).quotas) all[q.name] = q.max;
+    return std::vector{all.at("kv_keys"), all.at("kv_bytes")};
+  };
+  const std::vector<std::uint64_t> wanted{10'000'000, 40ull << 30};
+  w.cut(behind);
+  expect<wire::done>(w.ask(leader, wire::set_kv_quotas{{wanted[0], wanted[1]}}));
+  w.append(leader, 60);
+  w.run(3s);
+  w.cut(behind, false);
+  REQUIRE(w.run_until([&] { return w.counted(behind, "snapshot.installed") == 1; }));
+  CHECK(quotas() == wanted);
+
+  w.run(2s);
+  w.kill(behind);
+  w.restart(behind);
+  REQUIRE(w.run_until_active());
+  CHECK(quotas() == wanted);
+}
+
 TEST_CASE("a worker skips an entry that is assigned and completed in the turn that installs a snapshot") {
   snapshot_world w(3, sessions_outlast_log());
   const auto leader = *w.leader(), behind = (leader + 1) % 3;

@@ -100,6 +100,35 @@ TEST_CASE("steps: one that fails changes nothing, and says why") {
   CHECK(w.gives({kv_action::remove_some, "a"}) == 1);
 }
 
+TEST_CASE("quotas: an operator sets them between the usage and five times the default") {
+  limits l;
+  l.kv_keys = 2;
+  l.kv_bytes = 10;
+  step_world w(l);
+  const auto set = [&](set_kv_quotas c) { return w.ask(w.c, c).code; };
+  const auto quotas = [&] { return std::pair(kv_in(w.m).quotas(l).max_keys, kv_in(w.m).quotas(l).max_bytes); };
+  using both = decltype(quotas());
+  REQUIRE(w.step({putting("a", "12345"), putting("b", "12345")}).ok());
+  CHECK(w.disk.all<kv_quotas>().empty());
+
+  for (const auto& refused : {set_kv_quotas{11, 50}, {10, 51}, {0, {}}, {1, 50}, {10, 9}})
+    CHECK(set(refused) == errc::bad_argument);
+  CHECK(quotas() == both(2, 10));
+
+  CHECK(w.step({putting("c", "")}).code == errc::limit);
+  CHECK(set({.max_keys = 10}) == errc{});
+  CHECK(w.step({putting("c", "")}).ok());
+  CHECK(w.step({putting("d", "1")}).code == errc::limit);
+  CHECK(set({.max_bytes = 50}) == errc{});
+  CHECK(quotas() == both(10, 50));
+  CHECK(w.step({putting("d", std::string(40, 'x'))}).ok());
+  CHECK(w.step({putting("e", "1")}).code == errc::limit);
+
+  CHECK(set({.max_keys = 4}) == errc{});
+  CHECK(w.ask(w.c, change_kv{"e", ""}).code == errc::limit);
+  CHECK(w.ask(w.c, change_kv{"a", "54321"}).ok());
+}
+
 TEST_CASE("counters: they begin at zero, take what people put, and keep their first end") {
   step_world w;
   CHECK(w.gives(adding("tries", 1, 10s)) == 1);

@@ -1,4 +1,5 @@
-// `coterie status` with its checks, and `coterie cluster level`. It must not depend on how the node is reached.
+// `coterie status` with its checks, and the commands that show a part of the status. It must not depend on how the node
+// is reached.
 #include <algorithm>
 #include <thread>
 
@@ -8,6 +9,8 @@
 #include "commands/status_text.hpp"
 #include "connection/documents.hpp"
 #include "connection/node_view.hpp"
+#include "connection/required_level.hpp"
+#include "services/kv/protocol.hpp"
 
 namespace coterie::command {
 
@@ -102,6 +105,24 @@ int cluster_level(const common& c, std::optional<bool> hold) {
   const auto s = hold ? node.read_back(wire::get_status{}, c.patience()) : node.ask(wire::get_status{}, c.patience());
   const auto level = render::to_json(s.level);
   c.as_json ? print(level) : print_text(level_line(level, visible(s.node)));
+  return ok;
+}
+
+int cluster_quotas(const common& c, std::optional<std::uint64_t> max_kv_keys,
+                   std::optional<std::uint64_t> max_kv_bytes) {
+  auto node = c.connect();
+  auto s = node.ask(wire::get_status{}, c.patience());
+  require_level(s, level_with::kv_quotas, "cannot show or set quotas: use an upgraded node");
+  if (max_kv_keys || max_kv_bytes) {
+    node.ask(wire::set_kv_quotas{{max_kv_keys, max_kv_bytes}}, c.patience());
+    s = node.read_back(wire::get_status{}, c.patience());
+  }
+  if (s.quotas.empty())
+    throw command_error(failed,
+                        fmt::format("{} has no replica of the cluster's data: ask a member that has one", s.node),
+                        errc::unavailable);
+  const auto quotas = render::to_json(s).at("quotas");
+  c.as_json ? print(quotas) : print_text(quota_table(quotas));
   return ok;
 }
 

@@ -123,7 +123,18 @@ std::string status_details(const json& s, const std::string& key_in_use) {
   if (const auto slow = number_at(counters, "loop.slow_turns"); slow > 0)
     text += status_row("Loop", fmt::format("the event loop had {} slow iteration{}, of up to {} ms: see the log", slow,
                                            slow == 1 ? "" : "s", number_at(counters, "loop.longest_turn_us") / 1'000));
+  if (const auto& quotas = value_at(s, "quotas"); !quotas.empty()) text += "\n" + quota_table(quotas);
   return text;
+}
+
+std::string quota_table(const json& quotas) {
+  table all({"QUOTA", "USED", "MAX", "USE%", "DESCRIPTION"});
+  for (const auto& q : quotas) {
+    const auto used = number_at(q, "used"), max = number_at(q, "max");
+    all.add({text_at(q, "name"), std::to_string(used), std::to_string(max),
+             max == 0 ? "-" : fmt::format("{}%", used * 100 / max), text_at(q, "description")});
+  }
+  return all.text();
 }
 
 std::string level_line(const json& s, const std::string& node) {

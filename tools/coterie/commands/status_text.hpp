@@ -15,6 +15,9 @@ std::string status_text(const json& status_document);
 /// Returns the lines that `--verbose` adds. `key_in_use` may be empty.
 std::string status_details(const json& status_document, const std::string& key_in_use);
 
+/// Returns a table of the quotas in a status document.
+std::string quota_table(const json& quotas);
+
 /// Returns the feature level, and what delays the next one, as one line.
 std::string level_line(const json& status_document, const std::string& node);
 

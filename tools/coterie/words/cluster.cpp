@@ -192,6 +192,17 @@ class cluster_words : word_group {
             "Use 'hold' to keep a new version's features disabled, so that you can still roll back an upgrade. Use "
             "'release' to let the cluster enable them once all nodes are upgraded")
         ->check(CLI::IsMember({"hold", "release"}));
+    auto* quotas = add(g, "quotas", "Show the usage and maximum of every quota, or set those of the key-value store",
+                       [this] { return cluster_quotas(c, max_kv_keys_, max_kv_bytes_); });
+    quotas->add_option("--max-kv-keys", max_kv_keys_,
+                       "Allow this many keys, up to 10000000. Every node keeps all keys in memory. A new cluster "
+                       "allows 2000000");
+    quotas
+        ->add_option("--max-kv-bytes", max_kv_bytes_,
+                     "Allow values of this total size, up to 40GiB. Every node keeps all values on its disk. A new "
+                     "cluster allows 8GiB")
+        ->type_name("SIZE")
+        ->transform(byte_size());
     add(g, "resume", "Let a cluster serve again after it has stopped for a restored or recovered copy of itself",
         [this] { return cluster_resume(c, text_); })
         ->add_option("ID", text_,
@@ -270,6 +281,7 @@ class cluster_words : word_group {
   std::optional<ms> read_lease_, check_wait_;
   std::optional<std::string> lead_zone_;
   std::optional<bool> hold_level_;
+  std::optional<std::uint64_t> max_kv_keys_, max_kv_bytes_;
   ms drain_{30'000};
   std::uint64_t since_ = 0;
   std::vector<std::string> kinds_;

@@ -19,7 +19,10 @@ export const when = (t, now) => (Number.isNaN(time(t)) ? '' : Math.abs(time(now)
 export const full = t => (Number.isNaN(time(t)) ? null : new Date(time(t)).toISOString().replace('T', ' ').slice(0, 19) + ' UTC');
 
 export const rounded = n => (n < 10 && !Number.isInteger(n) ? n.toFixed(1) : number(Math.round(n)));
-export const byteSize = n => (n < 1024 ? many(n, 'byte') : n < 2 ** 20 ? `${rounded(n / 1024)} KiB` : `${rounded(n / 2 ** 20)} MiB`);
+export function byteSize(n) {
+  const [unit, size] = Object.entries({GiB: 2 ** 30, MiB: 2 ** 20, KiB: 1024}).find(([, least]) => n >= least) ?? [];
+  return unit ? `${rounded(n / size)} ${unit}` : many(n, 'byte');
+}
 export const entryCount = n => many(n, 'entry', 'entries');
 export const tagText = tags => Object.entries(tags ?? {}).map(([k, v]) => `${k}=${v}`).join(' ');
 export const instanceName = i => `${i.application}/${i.instance}`;
