@@ -66,5 +66,6 @@ TEST_CASE("hexadecimal digits are written in lower case, and read in either") {
   bytes read(2);
   REQUIRE(from_hex("0aFf", read));
   CHECK(to_hex(read) == "0aff");
-  for (const auto* wrong : {"0a", "0af", "0aff00", "0afg", "0x0a", "+a-f", " aff"}) CHECK_FALSE(from_hex(wrong, read));
+  for (const auto* wrong : {"0a", "0af", "0aff00", "0afg", "0a\xe9z", "\xb0\xb1\xb2\xb3", "0x0a", "+a-f", " aff"})
+    CHECK_FALSE(from_hex(wrong, read));
 }
