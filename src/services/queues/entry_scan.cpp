@@ -9,7 +9,41 @@
 namespace coterie::engine {
 
 namespace {
-constexpr std::size_t chunk_cards = 1'000, scan_page_bytes = 4u << 20, failures_per_fetch = 64;
+constexpr std::size_t chunk_cards = 1'000, scan_page_bytes = 4u << 20, rows_per_fetch = 64;
+
+/// The rows of one or more adjacent lanes on the disk.
+struct lane_rows {
+  machine::entry_states states = 0;  ///< Each of the cards has one of these.
+  std::uint64_t count = 0;
+  bytes from, to;
+};
+
+/// Returns ranges that together contain each card on the disk once.
+std::vector<lane_rows> lanes_on_disk(const machine::queue& q) {
+  using place = machine::entry_place;
+  using state = machine::entry_state;
+  const auto& r = q.record();
+  std::vector<lane_rows> all;
+  std::uint64_t listed = 0;
+  const auto add = [&](const machine::lane_name& name, machine::entry_states states) {
+    const auto& lane = *q.lanes().find_lane(name);
+    if (lane.count == 0) return;
+    listed += lane.count;
+    all.push_back(
+        {states, lane.count, machine::lane_key(r.name, name, lane.from), machine::lane_key(r.name, name, ~0ull)});
+  };
+  for (std::uint8_t priority = 0; priority < machine::priorities; ++priority)
+    add({place::line, priority}, bit_of(state::ready));
+  add({place::later}, bit_of(state::delayed));
+  add({place::scheduled}, bit_of(state::delayed));
+  add({place::aside}, bit_of(state::dead));
+  // Each group has its own lane, and all of them have the priority 0. `entries` does not count finished entries.
+  if (const auto blocked = r.entries - q.lanes().in_memory().size() - listed; blocked != 0)
+    all.push_back({bit_of(state::blocked), blocked, machine::lane_key(r.name, {place::behind, 0}, 0),
+                   machine::lane_key(r.name, {place::behind, 1}, 0)});
+  add({place::finished}, bit_of(state::completed) | bit_of(state::cancelled) | bit_of(state::expired));
+  return all;
+}
 
 bool matches_card(const wire::entry_filter& f, const machine::entry_card& c) {
   return (f.states & bit_of(machine::state_of(c))) != 0 && (!f.failed || !c.error.empty()) &&
@@ -53,6 +87,7 @@ std::vector<read_id> entry_scan::advance(context& ctx, disk_reader& owner, repli
     if (!candidates_.empty()) {
       if (lacks_text(candidates_.front())) return is_late ? std::vector<read_id>() : fetch_texts(ctx, owner);
       if (lacks_failure(candidates_.front())) return is_late ? std::vector<read_id>() : fetch_failures(ctx, owner);
+      if (candidates_.front().lacks_result) return is_late ? std::vector<read_id>() : fetch_results(ctx, owner);
       consider(std::move(candidates_.front()));
       candidates_.pop_front();
       has_progressed_ = true;
@@ -62,7 +97,7 @@ std::vector<read_id> entry_scan::advance(context& ctx, disk_reader& owner, repli
     if (q == nullptr) unread_ = {0, 0};
     if (q == nullptr || unread_.empty() || is_late) break;
     begin_chunk(ctx, owner, r, *q);
-    if (cards_read_) return {cards_read_};
+    if (!card_reads_.empty()) return card_reads_;
     finish_chunk();
   }
   return {};
@@ -83,19 +118,57 @@ void entry_scan::begin_chunk(context& ctx, disk_reader& owner, replica& r, const
     break;
   }
   const auto states = query_.filter.states;
-  if (states == bit_of(machine::entry_state::active)) return;
   // The lane of the dead letters is also sorted by id.
+  const bool only_dead = states == bit_of(machine::entry_state::dead);
+  if (!only_dead && may_read_lanes_ && read_lanes(ctx, owner, q)) return;
   const auto key = [&](std::uint64_t id) {
-    return states == bit_of(machine::entry_state::dead)
-               ? machine::lane_key(query_.queue, {machine::entry_place::aside}, id)
-               : machine::card_key(query_.queue, id);
+    return only_dead ? machine::lane_key(query_.queue, {machine::entry_place::aside}, id)
+                     : machine::card_key(query_.queue, id);
   };
-  cards_read_ = ctx.fresh_read(owner);
-  ctx.emit(read{.id = cards_read_,
+  ctx.emit(read{.id = card_reads_.emplace_back(ctx.fresh_read(owner)),
                 .from = key(chunk_.after + 1),
                 .to = key(chunk_.before),
                 .max_items = chunk_cards,
                 .reverse = query_.descending});
+}
+
+/// Starts to read the whole lanes of the wanted states, and returns true, if they are small and that saves work.
+bool entry_scan::read_lanes(context& ctx, disk_reader& owner, const machine::queue& q) {
+  auto lanes = lanes_on_disk(q);
+  const auto is_wanted = [&](const lane_rows& l) { return (l.states & query_.filter.states) != 0; };
+  std::uint64_t all_rows = 0, wanted_rows = 0;
+  for (const auto& l : lanes) {
+    all_rows += l.count;
+    if (is_wanted(l)) wanted_rows += l.count;
+  }
+  if (wanted_rows > chunk_cards || 2 * wanted_rows > std::min(all_rows, chunk_.before - chunk_.after - 1)) return false;
+  if (wanted_rows != 0) awaited_lane_rows_ = wanted_rows;
+  for (auto& l : lanes)
+    if (is_wanted(l))
+      ctx.emit(read{.id = card_reads_.emplace_back(ctx.fresh_read(owner)),
+                    .from = std::move(l.from),
+                    .to = std::move(l.to),
+                    .max_items = l.count});
+  return true;
+}
+
+void entry_scan::on_cards(const read_done& r) {
+  const bool from_lanes = awaited_lane_rows_.has_value();
+  for (const auto& row : r.items) {
+    auto filed = record_in<machine::filed_card>(row);
+    if (!filed) continue;
+    if (r.more && !from_lanes) end_chunk_at(filed->card.id);
+    if (!matches_card(query_.filter, filed->card)) continue;
+    const bool lacks_result =
+        from_lanes && query_.wanted == detail::all && machine::state_of(filed->card) == machine::entry_state::completed;
+    candidates_.push_back({.card = std::move(filed->card), .is_filed = true, .lacks_result = lacks_result});
+  }
+  if (from_lanes) *awaited_lane_rows_ -= r.items.size();
+  if (!card_reads_.empty()) return;
+  if (std::exchange(awaited_lane_rows_, std::nullopt).value_or(0) == 0) return finish_chunk();
+  // The lanes were too large for their reads, so the chunk begins again, and is read by id.
+  may_read_lanes_ = false;
+  candidates_.clear();
 }
 
 void entry_scan::end_chunk_at(std::uint64_t id) {
@@ -107,8 +180,10 @@ void entry_scan::finish_chunk() {
   const auto precedes = [&](const match& a, const match& b) {
     return query_.descending ? a.card.id > b.card.id : a.card.id < b.card.id;
   };
-  std::inplace_merge(candidates_.begin(), std::ranges::find_if(candidates_, &match::is_filed), candidates_.end(),
-                     precedes);
+  // The cards from memory come first and are sorted. Those from the disk are sorted unless they are from lanes.
+  const auto filed = std::ranges::find_if(candidates_, &match::is_filed);
+  if (!std::is_sorted(filed, candidates_.end(), precedes)) std::sort(filed, candidates_.end(), precedes);
+  std::inplace_merge(candidates_.begin(), filed, candidates_.end(), precedes);
   unread_ = rest_from(query_.descending ? chunk_.after : chunk_.before);
   has_progressed_ = has_progressed_ || candidates_.empty();
 }
@@ -118,22 +193,25 @@ void entry_scan::on_read(const read_done& r) {
     candidates_[asked.mapped()].has_cause = matches_failure(query_.filter, r);
     return;
   }
-  if (r.id != cards_read_) {
-    if (const auto missing = texts_.on_read(r); !missing.empty())
-      for (auto& m : candidates_) m.is_gone = m.is_gone || std::ranges::binary_search(missing, m.card.id);
+  if (const auto asked = result_reads_.extract(r.id)) {
+    auto& m = candidates_[asked.mapped()];
+    auto filed = r.items.empty() ? std::nullopt : record_in<machine::filed_card>(r.items.front());
+    if (filed) m.card.details.result = std::move(filed->card.details.result);
+    m.is_gone = m.is_gone || !filed;
+    m.lacks_result = false;
     return;
   }
-  cards_read_ = {};
-  for (const auto& row : r.items) {
-    auto filed = record_in<machine::filed_card>(row);
-    if (!filed) continue;
-    if (r.more) end_chunk_at(filed->card.id);
-    if (matches_card(query_.filter, filed->card)) candidates_.push_back({std::move(filed->card), true});
-  }
-  finish_chunk();
+  if (std::erase(card_reads_, r.id) != 0) return on_cards(r);
+  if (const auto missing = texts_.on_read(r); !missing.empty())
+    for (auto& m : candidates_) m.is_gone = m.is_gone || std::ranges::binary_search(missing, m.card.id);
 }
 
 // ---- texts ---------------------------------------------------------------------------------------------------------
+
+/// Returns how many of the first candidates may be needed to fill the page.
+std::size_t entry_scan::needed_candidates() const {
+  return std::min(candidates_.size(), searches_texts() ? chunk_cards : query_.max - found_.size());
+}
 
 bool entry_scan::lacks_text(match& m) {
   if (m.is_gone || (query_.wanted == detail::none && !searches_texts())) return false;
@@ -142,7 +220,7 @@ bool entry_scan::lacks_text(match& m) {
 }
 
 std::vector<read_id> entry_scan::fetch_texts(context& ctx, disk_reader& owner) {
-  const auto count = std::min(candidates_.size(), searches_texts() ? chunk_cards : query_.max - found_.size());
+  const auto count = needed_candidates();
   std::vector<const machine::entry_card*> cards;
   for (std::size_t i = 0, size = 0; i < count && size < scan_page_bytes; size += candidates_[i++].card.size)
     if (lacks_text(candidates_[i])) cards.push_back(&candidates_[i].card);
@@ -158,13 +236,27 @@ bool entry_scan::lacks_failure(match& m) {
 
 std::vector<read_id> entry_scan::fetch_failures(context& ctx, disk_reader& owner) {
   std::vector<read_id> started;
-  for (std::size_t i = 0; i < std::min(candidates_.size(), failures_per_fetch); ++i) {
+  for (std::size_t i = 0; i < std::min(candidates_.size(), rows_per_fetch); ++i) {
     if (!lacks_failure(candidates_[i])) continue;
     const auto& card = candidates_[i].card;
     failure_reads_[started.emplace_back(ctx.fresh_read(owner))] = i;
     ctx.emit(read{.id = started.back(),
                   .from = machine::attempt_key(query_.queue, card.id, card.details.failures - 1),
                   .to = machine::attempt_key(query_.queue, card.id, card.details.failures),
+                  .max_items = 1});
+  }
+  return started;
+}
+
+std::vector<read_id> entry_scan::fetch_results(context& ctx, disk_reader& owner) {
+  std::vector<read_id> started;
+  for (std::size_t i = 0; i < std::min(needed_candidates(), rows_per_fetch); ++i) {
+    if (!candidates_[i].lacks_result) continue;
+    const auto id = candidates_[i].card.id;
+    result_reads_[started.emplace_back(ctx.fresh_read(owner))] = i;
+    ctx.emit(read{.id = started.back(),
+                  .from = machine::card_key(query_.queue, id),
+                  .to = machine::card_key(query_.queue, id + 1),
                   .max_items = 1});
   }
   return started;

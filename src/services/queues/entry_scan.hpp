@@ -1,6 +1,6 @@
 // Finds one page of a queue's entries that match a filter, in the order of their ids. It reads chunks of cards from
 // disk and merges each with the cards that were in memory at the same moment, so an entry that moves is seen exactly
-// once.
+// once. If few cards have the wanted states, it reads their lanes instead of all cards.
 #pragma once
 
 #include <cstdint>
@@ -36,6 +36,7 @@ class entry_scan {
     std::optional<machine::entry_text> text{};
     bool is_gone = false;             ///< The entry was deleted before its text was read.
     std::optional<bool> has_cause{};  ///< Whether its last failure contains the search text, if that was read.
+    bool lacks_result = false;        ///< The card is from a lane, whose rows omit the result.
   };
 
   /// The page ends early at about the time `end_by`, provided that it has covered any ids by then.
@@ -44,7 +45,9 @@ class entry_scan {
   /// Returns the reads that it has started, or none if the page is complete. It must not be called while is_reading().
   std::vector<read_id> advance(context&, disk_reader&, replica&);
   void on_read(const read_done&);
-  bool is_reading() const { return bool(cards_read_) || texts_.is_reading() || !failure_reads_.empty(); }
+  bool is_reading() const {
+    return !card_reads_.empty() || texts_.is_reading() || !failure_reads_.empty() || !result_reads_.empty();
+  }
 
   std::vector<match>& found() { return found_; }
   /// Returns the ids that the page does not cover.
@@ -55,23 +58,29 @@ class entry_scan {
 
  private:
   void begin_chunk(context&, disk_reader&, replica&, const machine::queue&);
+  bool read_lanes(context&, disk_reader&, const machine::queue&);
+  void on_cards(const read_done&);
   void end_chunk_at(std::uint64_t id);
   void finish_chunk();
   bool searches_texts() const { return !query_.filter.search.empty() || !query_.filter.type.empty(); }
+  std::size_t needed_candidates() const;
   bool lacks_text(match&);
   std::vector<read_id> fetch_texts(context&, disk_reader&);
   bool lacks_failure(match&);
   std::vector<read_id> fetch_failures(context&, disk_reader&);
+  std::vector<read_id> fetch_results(context&, disk_reader&);
   void consider(match&&);
 
   query query_;
   instant end_by_;
   bool has_progressed_ = false;
   wire::entry_range unread_, chunk_;
-  read_id cards_read_;
+  std::vector<read_id> card_reads_;
+  std::optional<std::uint64_t> awaited_lane_rows_;  // It is set while the chunk is read from lanes.
+  bool may_read_lanes_ = true;
   entry_texts texts_;
-  std::deque<match> candidates_;                  // their cards match
-  std::map<read_id, std::size_t> failure_reads_;  // with their positions in candidates_
+  std::deque<match> candidates_;                                 // their cards match
+  std::map<read_id, std::size_t> failure_reads_, result_reads_;  // with their positions in candidates_
   std::vector<match> found_;
   std::size_t found_bytes_ = 0;
   std::uint64_t seen_ = 0;

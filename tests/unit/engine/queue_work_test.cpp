@@ -1,6 +1,7 @@
 // Workers of queues on a node: when an entry goes to another one, and that none waits in vain.
 #include <numeric>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "catch.hpp"
@@ -183,6 +184,74 @@ TEST_CASE("a listing returns each entry once, from memory and from disk, in eith
   CHECK(list({}, false) == std::vector{needle, needle + 1, needle + 2, needle + 3, needle + 4});
   CHECK(w.told<wire::stop_entry>(worker).size() == 1);
   CHECK(w.same_state());
+}
+
+TEST_CASE("a listing or change of rare states finds the same entries without reading the whole queue", "[queues]") {
+  using enum machine::entry_state;
+  work_world w;
+  w.ask(0, wire::control_queue{{.queue = "q", .result_ttl = 1h}});
+  const auto worker = w.work(1, 3);
+  w.add_entries(3);
+  REQUIRE(w.run_until([&] { return w.given(worker).size() == 3; }));
+  for (const std::size_t i : {2, 1})  // Their lane is sorted by the time at which they finish.
+    w.ask(1, wire::end_entry{"q", {.fence = w.given(worker).at(i).entry.fence, .message = std::to_string(i)}});
+  w.ask(0, wire::control_queue{{.queue = "q", .paused = true}});
+  for (const auto* group : {"h", "g", "h"}) w.add_entries(12, {.group = group, .priority = 9});
+  w.add_entries(1, {.delay = 2h});
+  w.add_entries(1, {.not_before = w.now().wall + 90min});
+  const bool are_ready_rare = GENERATE(true, false);
+  for (int i = 0; i < 8; ++i) w.add_entries(1'000, {.delay = are_ready_rare ? 3h : 0h});
+  w.add_entries(are_ready_rare ? 1'020 : 1, {.priority = 2});
+  w.add_entries(1, {.delay = 1h});
+
+  using found = std::vector<std::tuple<std::uint64_t, machine::entry_state, std::string>>;
+  const auto list = [&](machine::entry_states states, std::uint32_t max, bool newest_first) {
+    found all;
+    for (wire::list_entries next{"q", {.states = states}, max, newest_first}; !next.filter.range.empty();) {
+      const auto page = expect<wire::entry_page>(w.ask(1, next));
+      for (const auto& e : page.entries) all.emplace_back(e.entry.id, e.state, e.result);
+      next.filter.range = page.rest;
+    }
+    if (newest_first) std::ranges::reverse(all);
+    return all;
+  };
+  const auto everything = list(machine::all_entry_states, 1'000, false);
+  const auto rare = bit_of(are_ready_rare ? ready : delayed);
+  for (const int states : {+rare, +bit_of(active), +bit_of(completed), bit_of(blocked) | bit_of(completed) | rare}) {
+    auto expected = everything;
+    std::erase_if(expected, [&](const auto& e) { return (bit_of(std::get<1>(e)) & states) == 0; });
+    REQUIRE(!expected.empty());
+    for (const bool newest_first : {false, true})
+      CHECK(list(static_cast<machine::entry_states>(states), 25, newest_first) == expected);
+  }
+
+  const auto reads_before = w.disk_reads(1);
+  CHECK(list(bit_of(completed), 25, true) == found{{2, completed, "1"}, {3, completed, "2"}});
+  const wire::change_entries cancel{"q", machine::entry_action::cancel, {.states = bit_of(blocked)}};
+  CHECK(expect<wire::entries_changed>(w.ask(1, cancel)).ids.size() == 34);
+  CHECK(w.disk_reads(1) - reads_before == 5);  // two lanes, the texts and two results
+  CHECK(list(bit_of(cancelled), 25, false).size() == 34);
+  CHECK(w.same_state());
+}
+
+TEST_CASE("a listing of a rare state is complete if its lane exceeds the size of one read", "[queues]") {
+  work_world w;
+  w.add_entries(2'100);
+  const auto worker = w.work(1, 1'000);
+  REQUIRE(w.run_until([&] { return w.given(worker).size() == 1'000; }));
+  w.ask(0, wire::control_queue{{.queue = "q", .paused = true}});
+  for (const auto& g : w.given(worker))
+    w.call(1, wire::end_entry{"q",
+                              {.fence = g.entry.fence,
+                               .what = machine::work_outcome::failed,
+                               .message = std::string(1'000, 'e'),
+                               .pause = 1h}});
+  w.add_entries(1'000);
+  w.run(1s);
+  const wire::list_entries delayed{"q", {.states = bit_of(machine::entry_state::delayed)}, 1'000};
+  const auto page = expect<wire::entry_page>(w.ask(1, delayed));
+  REQUIRE(page.entries.size() == 1'000);
+  CHECK(page.entries.back().entry.id == 1'000);
 }
 
 TEST_CASE("another node sees an entry's progress, warns about its group and waits for its result", "[queues]") {
