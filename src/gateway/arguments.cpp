@@ -54,6 +54,15 @@ std::string digits_of(const json& v) {
 
 bool is_json_space(char c) { return c == ' ' || c == '\n' || c == '\r' || c == '\t'; }
 
+/// Returns the position after the first quote from `i` on that is not escaped, or the end of the text.
+std::size_t end_of_string(std::string_view text, std::size_t i) {
+  for (; (i = text.find('"', i)) != text.npos; ++i) {
+    const auto backslashes = i - 1 - text.find_last_not_of('\\', i - 1);
+    if (backslashes % 2 == 0) return i + 1;
+  }
+  return text.size();
+}
+
 /// A body that is cheap to parse, and cheap to refuse. In the parser a value costs many times its bytes, each member of
 /// an object is compared with all earlier ones, and copies recurse. Its error message quotes the last token with the
 /// white space around it, at a high cost for each line end, so white space is shortened first.
@@ -98,10 +107,7 @@ class bounded_json {
       while (i < body.size() && is_json_space(body[i])) ++i;
       return " ";
     }
-    if (body[start] == '"') {
-      while (i < body.size() && body[i] != '"') i += body[i] == '\\' ? 2 : 1;
-      ++i;
-    }
+    if (body[start] == '"') i = end_of_string(body, i);
     return body.substr(start, i - start);
   }
 

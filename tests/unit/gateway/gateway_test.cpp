@@ -417,3 +417,19 @@ TEST_CASE("api: the view of a list is closed though its client went before the f
   s.answer<wire::page_kv>(page, true);
   CHECK(s.asked<wire::close_pages>().view == 5);
 }
+
+TEST_CASE("api: a JSON string ends at its first quote that is not escaped") {
+  const auto message_of = [](std::string_view literal) {
+    stage s;
+    const player c(s, asking("POST /v1/queues/q?batch=true",
+                             fmt::format(R"({{"entries":[{{"type":{},"message":"a  b"}}]}})", literal)));
+    if (s.last<wire::add_entries>() == 0) return std::string("refused");
+    const auto& item = s.asked<wire::add_entries>().items.at(0);
+    return item.type + '|' + item.message;
+  };
+  // Runs of spaces are shortened outside strings only.
+  CHECK(message_of(R"("")") == "|a  b");
+  CHECK(message_of(R"("\"  \\")") == R"("  \|a  b)");
+  CHECK(message_of(R"("\\\"  ")") == R"(\"  |a  b)");
+  CHECK(message_of(R"("\")") == "refused");
+}
