@@ -22,6 +22,7 @@
 #include "gateway/request.hpp"
 #include "gateway/requester.hpp"
 #include "gateway/routes.hpp"
+#include "gateway/shared_lines.hpp"
 #include "services/locks/types.hpp"
 
 namespace coterie::gateway {
@@ -141,6 +142,14 @@ class exchange : public std::enable_shared_from_this<exchange> {
   void begin();
   void say(const json& line) { say_text(text_of(line)); }
   void say_text(std::string_view line);
+  /// Sends the document that `build` returns, for an event that other streams may send too. See shared_lines.hpp.
+  template <class Build>
+  void say_shared(const line_source& source, Build build) {
+    if (const auto* kept = all.lines->find(source)) return say_text(*kept);
+    auto line = text_of(build());
+    say_text(line);
+    all.lines->offer(source, std::move(line));
+  }
   /// Sends a part of a stream that does not consist of JSON lines. It has no heartbeats and no last line.
   void send_part(std::string_view type, std::string_view data);
   /// Says the last line, and finishes.

@@ -4,6 +4,7 @@
 
 #include "gateway/exchange.hpp"
 #include "gateway/local_clients.hpp"
+#include "gateway/shared_lines.hpp"
 #include "services/locks/protocol.hpp"
 #include "services/tokens/protocol.hpp"
 
@@ -21,12 +22,17 @@ void alarm::set(instant at) {
 void alarm::set_in(duration d) { set(hub_.now() + d); }
 
 hub::hub(surroundings& s, hub_options o)
-    : node(s), options(std::move(o)), processes(std::make_unique<local_clients>(*this)) {
+    : node(s),
+      options(std::move(o)),
+      processes(std::make_unique<local_clients>(*this)),
+      lines(std::make_unique<shared_lines>(*this)) {
   if (options.has_port) follow_tokens();
 }
 
 hub::~hub() {
-  processes.reset();  // it has alarms
+  // These have alarms.
+  processes.reset();
+  lines.reset();
   while (!exchanges.empty()) std::shared_ptr(exchanges.front())->finish();
   for (const auto& [number, c] : calls_) node.cancel(c.of_node);
 }

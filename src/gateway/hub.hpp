@@ -12,6 +12,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <tuple>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -29,7 +30,9 @@ namespace coterie::gateway {
 
 class exchange;
 class hub;
+class instance_feed;
 class local_clients;
+class shared_lines;
 struct problem;
 struct route;
 
@@ -151,9 +154,13 @@ class hub {
   std::list<std::shared_ptr<exchange>> exchanges;
   /// Those that other requests can name: holds by their lock and fence, work by its ticket.
   std::map<std::string, exchange*, std::less<>> named;
+  /// The lists of instances that are being read for watchers, by caller, token prefixes and request target.
+  using feed_key = std::tuple<const void*, std::vector<std::string>, std::string>;
+  std::map<feed_key, std::weak_ptr<instance_feed>> instance_feeds;
   std::uint64_t last_worker = 0;
   http_date date;
   std::unique_ptr<local_clients> processes;
+  std::unique_ptr<shared_lines> lines;
 
  private:
   friend alarm;

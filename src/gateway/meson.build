@@ -17,6 +17,7 @@ sources = files(
   'route_index.cpp',
   'session_headers.cpp',
   'shapes.cpp',
+  'shared_lines.cpp',
   'routes/batch.cpp',
   'routes/cluster.cpp',
   'routes/instances.cpp',

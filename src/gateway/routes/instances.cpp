@@ -1,4 +1,6 @@
 // Service discovery for the applications that use client sessions, and their administration.
+#include <deque>
+#include <memory>
 #include <utility>
 
 #include "gateway/exchange.hpp"
@@ -26,36 +28,114 @@ void append_instances(json& items, const caller& who, const wire::client_list& l
   }
 }
 
+}  // namespace
+
 /// Sends the whole list whenever it may have changed. A slow client skips intermediate lists.
 class instance_lines final : public activity {
  public:
-  explicit instance_lines(exchange& of) : activity(of), application_(x.query.text("application")) {
-    x.follow(wire::watch_clients{application_}, [this](const wire::response& r, bool) {
+  explicit instance_lines(exchange& of) : activity(of) {
+    x.follow(wire::watch_clients{x.query.text("application")}, [this](const wire::response& r, bool) {
       if (const auto* f = get_if<failure>(&r)) return x.fail(*f);
       is_outdated_ = true;
       on_drained();
     });
   }
+  ~instance_lines() override;
 
  private:
-  void on_drained() override {
-    if (!is_outdated_ || is_reading_ || x.is_slow()) return;
-    is_outdated_ = false;
-    is_reading_ = true;
-    x.ask(wire::list_clients{application_}, [this](const wire::client_list& list) {
-      if (list.has_more)
-        throw oversized("at most 1000 instances can be watched: specify an application, or list them page by page");
-      json line{{"type", "instances"}, {"items", json::array()}};
-      append_instances(line["items"], x.who, list);
-      x.say(line);
-      is_reading_ = false;
-      on_drained();
-    });
+  friend instance_feed;
+  void on_drained() override;
+  void send(const wire::response&, std::string_view line);
+
+  std::shared_ptr<instance_feed> feed_;  // It is set while the watcher waits for a list.
+  bool is_outdated_ = false;
+};
+
+/// Reads and serializes the list once for the watchers that have the same caller and request. A read that is under way
+/// may have missed a change, so the watchers that are notified meanwhile share the next one.
+class instance_feed {
+ public:
+  /// A watcher reads its first list alone, because only that read may be refused for lack of memory.
+  static std::shared_ptr<instance_feed> of(exchange& x) {
+    const auto* owner = x.is_streaming() ? static_cast<const void*>(x.payer().get()) : &x;
+    const auto entry = x.all.instance_feeds.try_emplace({owner, x.who.names, x.asked.target}).first;
+    auto feed = entry->second.lock();
+    if (!feed) entry->second = feed = std::make_shared<instance_feed>(x.all, entry->first);
+    return feed;
+  }
+  instance_feed(hub& h, hub::feed_key key) : hub_(h), key_(std::move(key)) {}
+  ~instance_feed() { hub_.instance_feeds.erase(key_); }
+  instance_feed(const instance_feed&) = delete;
+  instance_feed& operator=(const instance_feed&) = delete;
+
+  void add(instance_lines& watcher) {
+    waiting_.push_back(&watcher);
+    if (reader_ == nullptr) read();
   }
 
-  const std::string application_;
-  bool is_outdated_ = false, is_reading_ = false;
+  void remove(instance_lines& watcher) {
+    std::erase(waiting_, &watcher);
+    std::erase(recipients_, &watcher);
+    if (reader_ == &watcher) read();
+  }
+
+ private:
+  /// The connections buffer what one read sends until the hub returns, so further watchers wait for another read.
+  static constexpr std::size_t max_sent_per_read = 16u << 20;
+
+  void read() {
+    recipients_.insert(recipients_.end(), waiting_.begin(), waiting_.end());
+    waiting_.clear();
+    reader_ = recipients_.empty() ? nullptr : recipients_.front();
+    if (reader_ == nullptr) return;
+    for (auto* watcher : recipients_) watcher->is_outdated_ = false;
+    reader_->x.ask_any(wire::list_clients{reader_->x.query.text("application")},
+                       [self = reader_->feed_](const wire::response& r, bool) { self->on_answer(r); });
+  }
+
+  void on_answer(const wire::response& r) {
+    std::string line;
+    if (const auto* list = get_if<wire::client_list>(&r); list != nullptr && !list->has_more) {
+      json document{{"type", "instances"}, {"items", json::array()}};
+      append_instances(document["items"], reader_->x.who, *list);
+      line = text_of(document);
+    }
+    for (std::size_t sent = 0; !recipients_.empty() && sent < max_sent_per_read; sent += line.size()) {
+      auto& watcher = *recipients_.front();
+      if (&watcher != reader_ && !watcher.x.has_room_for(line.size())) break;
+      recipients_.pop_front();
+      watcher.x.guarded([&] { watcher.send(r, line); })();
+    }
+    read();
+  }
+
+  hub& hub_;
+  const hub::feed_key key_;
+  instance_lines* reader_ = nullptr;        // Its exchange makes the read that is under way, and reserves the memory.
+  std::deque<instance_lines*> recipients_;  // of that read, beginning with the reader
+  std::deque<instance_lines*> waiting_;     // for the next read
 };
+
+instance_lines::~instance_lines() {
+  if (feed_) feed_->remove(*this);
+}
+
+void instance_lines::on_drained() {
+  if (!is_outdated_ || feed_ || x.is_slow()) return;
+  feed_ = instance_feed::of(x);
+  feed_->add(*this);
+}
+
+void instance_lines::send(const wire::response& r, std::string_view line) {
+  feed_.reset();
+  if (const auto* f = get_if<failure>(&r)) return x.fail(*f);
+  if (get<wire::client_list>(r).has_more)
+    throw oversized("at most 1000 instances can be watched: specify an application, or list them page by page");
+  x.say_text(line);
+  on_drained();
+}
+
+namespace {
 
 void list_instances(exchange& x) {
   const auto application = x.query.text("application");

@@ -36,7 +36,12 @@ class journal_lines final : public activity {
   void tell(const wire::entries& all) {
     const auto upto = all.list.empty() ? all.next : all.list.front().id - 1;
     if (all.gap) x.say({{"type", "gap"}, {"first", std::min(after_, upto) + 1}, {"last", std::max(after_, upto)}});
-    for (const auto& e : all.list) x.say({{"type", "entry"}, {"after", e.id}, {"entry", render::to_json(x.name, e)}});
+    for (const auto& e : all.list) {
+      const auto created = static_cast<std::uint64_t>(e.created.time_since_epoch().count());
+      x.say_shared({{"entry", x.name, e.type, e.message}, {e.id, created}}, [&] {
+        return json{{"type", "entry"}, {"after", e.id}, {"entry", render::to_json(x.name, e)}};
+      });
+    }
     after_ = all.next;
     if (all.list.empty()) beat();
   }

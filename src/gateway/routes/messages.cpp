@@ -32,13 +32,15 @@ class message_lines final : public activity {
       if (x.is_slow() || !x.has_room_for(m->body.size())) return x.all.log_slow_subscriber(m->channel);
       if (!ignored.empty() && m->client_id == ignored)
         return x.say({{"type", "omitted"}, {"sender", m->sender}, {"boot", fmt::to_string(m->boot)}, {"seq", m->seq}});
-      json line{{"type", "message"},
-                {"channel", m->channel},
-                {"sender", m->sender},
-                {"boot", fmt::to_string(m->boot)},
-                {"seq", m->seq}};
-      render::put_bytes(line, "body", m->body);
-      x.say(render::with_instance(std::move(line), m->instance));
+      x.say_shared({{"message", m->channel, m->sender, m->instance, m->body}, {m->boot, m->seq}}, [m] {
+        json line{{"type", "message"},
+                  {"channel", m->channel},
+                  {"sender", m->sender},
+                  {"boot", fmt::to_string(m->boot)},
+                  {"seq", m->seq}};
+        render::put_bytes(line, "body", m->body);
+        return render::with_instance(std::move(line), m->instance);
+      });
     });
   }
 

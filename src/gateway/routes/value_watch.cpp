@@ -100,11 +100,15 @@ class value_watch final : public activity {
     }
     x.release_response();
     is_in_revision_ = c.more;
-    json line{{"type", c.value ? "put" : "removed"}, {"key", c.key}, {"revision", c.revision}};
-    if (c.value) render::put_bytes(line, "value", *c.value);
-    if (c.ended) line["ended"] = true;
-    if (!c.more) line["after"] = *(after_ = c.revision);
-    x.say(line);
+    if (!c.more) after_ = c.revision;
+    const auto* type = c.value ? "put" : "removed";
+    x.say_shared({{type, c.key, c.value ? *c.value : std::string_view()}, {c.revision, c.ended, c.more}}, [&] {
+      json line{{"type", type}, {"key", c.key}, {"revision", c.revision}};
+      if (c.value) render::put_bytes(line, "value", *c.value);
+      if (c.ended) line["ended"] = true;
+      if (!c.more) line["after"] = c.revision;
+      return line;
+    });
     if (c.more || !x.is_slow()) return;
     x.cancel(call_);
     when_taken([this] { watch(); });

@@ -12,7 +12,7 @@
 
 namespace coterie::test {
 
-struct stage final : gateway::surroundings {
+struct stage : gateway::surroundings {
   std::map<std::uint64_t, wire::request> calls;  ///< in the order in which they came
   std::vector<std::uint64_t> cancelled, runners_ended;
   std::vector<std::string> errors;
