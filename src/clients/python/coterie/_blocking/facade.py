@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import functools
-from typing import TYPE_CHECKING, AsyncIterator, Awaitable, Callable, Generic, Iterator, TypeVar
+from typing import (
+    TYPE_CHECKING, AsyncIterator, Awaitable, Callable, Generic, Iterator, TypeVar, cast)
 
+from .._core.services.listings import Listing
 from .thread import LoopThread
 
 A = TypeVar("A")
@@ -37,12 +39,8 @@ def call(method: Callable[Concatenate[A, P], Awaitable[T]]
 def listing(method: Callable[Concatenate[A, P], AsyncIterator[T]]
             ) -> Callable[Concatenate[Facade[A], P], Iterator[T]]:
     def blocking(self: Facade[A], /, *args: P.args, **options: P.kwargs) -> Iterator[T]:
-        items = method(self._inner, *args, **options)
-        while True:
-            try:
-                item = self._thread.run(items.__anext__)
-            except StopAsyncIteration:
-                return
-            yield item
+        items = cast("Listing[T]", method(self._inner, *args, **options))
+        while (page := self._thread.run(items.next_page)) is not None:
+            yield from page
     functools.update_wrapper(blocking, method)
     return blocking

@@ -179,15 +179,14 @@ class Queue(NamedService):
     async def _control(self, changes: Json, send: Callable[[Request], Awaitable[object]]) -> None:
         await send(Request("PATCH", "queues", self.name, body=encoded(changes)))
 
-    async def entries(self, filter: EntryFilter = EntryFilter()) -> AsyncIterator[EntryStatus]:
+    def entries(self, filter: EntryFilter = EntryFilter()) -> AsyncIterator[EntryStatus]:
         """Iterates over the matching entries in the order of their ids.
 
         Results are fetched in pages, so they are not a consistent snapshot.
         """
         request = Request("GET", "entries", self.name,
                           {**filter_query(filter), "newest_first": filter.newest_first})
-        async for status in self._client.items(EntryStatus, request):
-            yield status
+        return self._client.items(EntryStatus, request)
 
     async def entry(self, id: int) -> EntryStatus | None:
         """Returns the entry's status, or None if it does not exist or is no longer kept."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import AsyncGenerator, AsyncIterator, Iterable, Literal, Mapping
 
-from .._core.common.shapes import checked_name, optional_name
+from .._core.common.shapes import checked_name, optional_name, parse
 from .._core.services import values
 from .._core.services.many import call_each, refuses_key
 from .._core.services.owner import Service
@@ -121,11 +121,11 @@ class Values(Service):
         finally:
             await view.close()
 
-    async def keys(self, prefix: str = "", *, stale: bool = False) -> AsyncIterator[str]:
+    def keys(self, prefix: str = "", *, stale: bool = False) -> AsyncIterator[str]:
         """Iterates in order over the keys that start with `prefix`, without fetching values."""
         query = {"prefix": optional_name(prefix), "stale": stale, "keys_only": True, "limit": 1000}
-        async for item in self._client.items(Value, Request("GET", "values", query=query)):
-            yield item.key
+        request = Request("GET", "values", query=query)
+        return self._client.listing(lambda item: parse(Value, item).key, request)
 
     async def transact(self, *steps: Step, if_revisions: Mapping[str, int] | None = None,
                        if_exists: str | Iterable[str] = (),

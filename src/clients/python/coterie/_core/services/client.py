@@ -7,7 +7,7 @@ import functools
 import math
 import secrets
 import weakref
-from typing import Any, AsyncIterator, Awaitable, Callable, Generator, Protocol, TypeVar, cast
+from typing import Any, AsyncGenerator, Awaitable, Callable, Generator, Protocol, TypeVar, cast
 
 from ...errors import Error
 from ..common.clock import monotonic
@@ -28,6 +28,7 @@ from ..transport.nodes import Node
 from ..transport.retries import Tries
 from ..transport.transport import Transport
 from . import holders
+from .listings import Listing
 
 T = TypeVar("T")
 
@@ -132,7 +133,7 @@ class Client:
         """Sends a write to a route that a session can execute exactly once."""
         return (await self.sessions.write(request)).json
 
-    async def pages(self, request: Request) -> AsyncIterator[Json]:
+    async def pages(self, request: Request) -> AsyncGenerator[Json, None]:
         """Repeats the request with each response's cursor, and yields the responses."""
         while True:
             page = await self.json(request)
@@ -141,13 +142,12 @@ class Client:
                 return
             request.query["after"] = page["next"]
 
-    def items(self, kind: type[T], request: Request) -> AsyncIterator[T]:
-        """Of all pages."""
-        async def parsed(owner: object) -> AsyncIterator[T]:  # The argument keeps the client open.
-            async for page in self.pages(request):
-                for item in page["items"]:
-                    yield parse(kind, item)
-        return parsed(self.runtime.owner())
+    def listing(self, convert: Callable[[Json], T], request: Request) -> Listing[T]:
+        """Returns the converted items of all pages."""
+        return Listing(self.pages(request), convert, self.runtime.owner())
+
+    def items(self, kind: type[T], request: Request) -> Listing[T]:
+        return self.listing(functools.partial(parse, kind), request)
 
     # ---- life
 
