@@ -11,7 +11,7 @@ from ...errors import BadArgument, Busy, Error, Indeterminate, LockLost, Unavail
 from ...records import Gap
 from ..common.clock import monotonic
 from ..common.shapes import Json
-from ..common.waiting import gather
+from ..common.waiting import Bell, gather
 from ..session.session import Session
 from ..transport.connections import Connection
 from ..transport.http import Request
@@ -199,18 +199,18 @@ async def _page(client: Client, journal: str, after: int, limit: int) -> Json:
 
 
 class _Appends(ReplicatedFeed[None]):
-    """Tracks the id of a journal's newest entry, and rings the session's bell when it changes."""
+    """Tracks the id of a journal's newest entry, and rings `on_append` when it changes."""
 
-    def __init__(self, client: Client, cursor: Cursor) -> None:
+    def __init__(self, client: Client, cursor: Cursor, on_append: Bell) -> None:
         query = {"after": "now", "watch": True}
         super().__init__(client, Request("GET", "journals", cursor.journal, query))
         self.newest = 0
-        self._session = cursor.session
+        self._on_append = on_append
 
     async def _on_line(self, line: Json, connection: Connection) -> None:
         if line.get("after", 0) > self.newest:
             self.newest = line["after"]
-            self._session.bell.ring()
+            self._on_append.ring()
 
 
 class _CursorShift(Shift):
@@ -220,6 +220,7 @@ class _CursorShift(Shift):
 
     def __init__(self, feed: CursorFeed, cursor: Cursor, limit: int) -> None:
         super().__init__()
+        self.bell = Bell()
         self._feed = feed
         self._cursor = cursor
         self._session = cursor.session
@@ -237,7 +238,7 @@ class _CursorShift(Shift):
                 await self._pause(self._session.poll_time)
 
     async def _process(self) -> None:
-        cursor, appends = self._cursor, _Appends(self._feed.client, self._cursor)
+        cursor, appends = self._cursor, _Appends(self._feed.client, self._cursor, self.bell)
         appends.start_in_background()
         try:
             while not self._is_stopping:
@@ -255,7 +256,7 @@ class _CursorShift(Shift):
                     is_behind = announced > max(cursor.position, page["after"])
                     await self._session.until(
                         lambda: self._is_stopping or appends.newest > announced,
-                        LAG_CHECK if is_behind else IDLE_CHECK)
+                        LAG_CHECK if is_behind else IDLE_CHECK, self.bell)
         finally:
             appends._abort()
 
@@ -268,7 +269,7 @@ class _CursorShift(Shift):
             await self._pause(self._backoff)
 
     async def _pause(self, seconds: float) -> None:
-        await self._session.until(lambda: self._is_stopping, seconds)
+        await self._session.until(lambda: self._is_stopping, seconds, self.bell)
 
     def report(self, piece: Piece, outcome: Outcome) -> Awaitable[None]:
         last = piece.record.last if isinstance(piece.record, Gap) else piece.record.entries[-1].id
@@ -290,7 +291,7 @@ class _CursorShift(Shift):
 
     def stop(self) -> None:
         self._is_stopping = True
-        self._session.bell.ring()
+        self.bell.ring()
         self._feed._bell.ring()
 
     async def stop_deliveries(self) -> None:
@@ -378,10 +379,11 @@ class CursorFeed(SessionFeed):
         shift = _CursorShift(self, cursor, query["limit"])
         self._shifts.append(shift)
         running = self.client.spawn(shift.run())
-        running.add_done_callback(lambda _: session.bell.ring())
+        running.add_done_callback(lambda _: shift.bell.ring())
         try:
-            await session.until(running.done, tries.left())
-            if not await session.until(running.done, math.inf if self._has_begun else 0):
+            await session.until(running.done, tries.left(), shift.bell)
+            if not await session.until(running.done, math.inf if self._has_begun else 0,
+                                       shift.bell):
                 raise Unavailable(f"cannot take the cursor of journal {self.name} in time")
             running.result()
         except Unavailable:

@@ -10,6 +10,7 @@ from typing import Callable
 from ...errors import Busy, Error, Indeterminate, LockLost, Unavailable
 from ..common.clock import monotonic
 from ..common.runtime import log
+from ..common.waiting import Bell
 from ..session.session import Session
 from ..session.window import Write
 from ..transport.http import Path, Reply, Request
@@ -283,16 +284,16 @@ async def _submit(claim: Claim, request: Request, tries: Tries) -> None:
 async def _await_grant(claim: Claim, timeout: float) -> str | None:
     """Returns the fencing token, or None if the wait has ended without the lock."""
     session = claim.session
-    session.lock_waiters += 1
+    bell = session.lock_waiters[claim.write.number] = Bell()
     if not claim.fence() or not session.is_polling:
         session.bell.ring()
     try:
-        await session.until(lambda: claim.fence() or claim.is_gone(), timeout)
+        await session.until(lambda: claim.fence() or claim.is_gone(), timeout, bell)
     except asyncio.CancelledError:
         session.runtime.spawn(claim.withdraw())
         raise
     finally:
-        session.lock_waiters -= 1
+        del session.lock_waiters[claim.write.number]
     # A drain that has already begun would miss a lock that was granted just before it.
     if claim.fence() and (session.is_active or session.index < claim.index):
         return claim.fence()

@@ -10,6 +10,7 @@ from ...errors import Error, Unavailable
 from ...records import DueRun, Gap
 from ..common.clock import monotonic
 from ..common.shapes import Json, as_bytes, ms
+from ..common.waiting import Bell
 from ..session.session import Session
 from ..transport.http import Request
 from ..transport.nodes import Node
@@ -153,7 +154,7 @@ class DeliveryFeed(SessionFeed):
             await deliveries_of(session).add(shift, tries)
             self._on_ready()
             await self._serve_local_jobs(session)
-            await session.until(lambda: False)
+            await session.until(lambda: False, bell=Bell())
         except Unavailable as error:
             if error.code == "passive" and session.is_paused:
                 self._on_ready()  # A standby's worker registers once its node is active.
@@ -211,18 +212,18 @@ class RunnerFeed(DeliveryFeed):
         """Receives the local jobs of the first node at which no other client receives them."""
         while not self._is_closed:
             for node in self.transport.nodes:
-                await session.until(lambda: session.is_active)
+                await session.until(lambda: session.is_active, bell=Bell())
                 if self._is_closed or await self._serve_local_jobs_at(node, session):
                     break
-            await session.until(lambda: False, LOCAL_RETRY)
+            await session.until(lambda: False, LOCAL_RETRY, Bell())
 
     async def _serve_local_jobs_at(self, node: Node, session: Session) -> bool:
         """Returns whether the node had accepted the runner."""
         request = replace(self._request, query={"local": True})
-        reading = self.client.spawn(self._read(node, request, None))
-        reading.add_done_callback(lambda _: session.bell.ring())
+        reading, bell = self.client.spawn(self._read(node, request, None)), Bell()
+        reading.add_done_callback(lambda _: bell.ring())
         try:
-            await session.until(lambda: reading.done() or not session.is_active)
+            await session.until(lambda: reading.done() or not session.is_active, bell=bell)
             if self._stream:
                 await self._end_shift(self._stream, is_passivating=True)
             return not reading.done() or reading.result().heard

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import itertools
 import math
+import weakref
 from typing import Any, Awaitable, Callable, Coroutine, TypeVar
 
 from ...errors import BadArgument, Error, Indeterminate, NotAllowed, Unavailable
@@ -38,6 +39,7 @@ class Session:
         self.transport = transport
         self.runtime = transport.runtime
         self.bell = Bell()
+        self._other_bells: weakref.WeakSet[Bell] = weakref.WeakSet()
         self.validity = Validity(sent + opened["valid_ms"] / 1000, self._expire, lease_clock)
         self.poll_time: float = min(1, opened["ttl_ms"] / 8000)
         self.seen_index = int(opened["id"])  # Writes that are sent from now on commit after it.
@@ -54,7 +56,7 @@ class Session:
         # The latest poll has succeeded or, without polls, an active node has granted the lease.
         self.has_quorum = bool(opened.get("node_active"))
         self.was_polled = False
-        self.lock_waiters = 0
+        self.lock_waiters: dict[int, Bell] = {}  # Each rings when its request is granted or gone.
         self.holds: set[SessionHold] = set()
         self.cursors: set[tuple[str, str]] = set()  # The journals and consumers that are in use.
         self.pieces: dict[str, SessionWorkItem] = {}  # These deliveries have no confirmed result.
@@ -86,11 +88,22 @@ class Session:
         if not self.is_valid():
             raise Unavailable(self.end_reason, {"code": "session_ended"})
 
-    async def until(self, condition: Callable[[], object], timeout: float | None = None) -> bool:
-        """Waits for a condition of the state. Raises Unavailable if the session ends first."""
-        is_met = await self.bell.until(lambda: self._has_ended or condition(), timeout)
+    async def until(self, condition: Callable[[], object], timeout: float | None = None,
+                    bell: Bell | None = None) -> bool:
+        """Waits for a condition of the state. Raises Unavailable if the session ends first.
+
+        Locks and workers can be numerous, so each waits at its own `bell`. The session rings such
+        a bell only when it ends or `is_active` changes.
+        """
+        if bell:
+            self._other_bells.add(bell)
+        is_met = await (bell or self.bell).until(lambda: self._has_ended or condition(), timeout)
         self.check_valid()
         return is_met
+
+    def _ring_all(self) -> None:
+        for bell in (self.bell, *self._other_bells):
+            bell.ring()
 
     def maintain(self, duty: Coroutine[Any, Any, None]) -> None:
         """Runs a task until the session ends. The session lapses if the task fails."""
@@ -116,7 +129,7 @@ class Session:
             piece.halt()
         for task in self._tasks:
             task.cancel()
-        self.bell.ring()
+        self._ring_all()
         self.window.close()
 
     def _started(self) -> list[str]:
@@ -317,7 +330,12 @@ class Session:
         self.index = state["index"]
         self.seen_index = max(self.seen_index, self.index)
         self.locks = {lock["request"]: lock["fence"] for lock in state["locks"]}
+        for number, bell in self.lock_waiters.items():
+            if self.locks.get(number, "gone"):
+                bell.ring()
         self.stopped_tickets = set(state["stop"])
+        if state["active"] != self.is_active:
+            self._ring_all()
         self.is_active, self.is_node_active = state["active"], state["node_active"]
         for held in list(self.holds):
             held.on_state()
