@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import functools
 import threading
-from typing import TYPE_CHECKING, Any, Callable, Generic, Iterator, TypeVar
+from typing import TYPE_CHECKING, Any, Awaitable, Callable, Generic, Iterator, TypeVar
 
 from .. import aio
 from .._core.common.shapes import in_seconds
@@ -38,6 +38,7 @@ class Watch(Generic[T]):
         self._feed = feed
         self._dress = dress
         self._is_kept = False
+        self._may_bypass_loop = True
         thread.run(feed.open, undo=lambda _: feed.close())
 
     def take(self, timeout: Duration | None = None) -> T | None:
@@ -46,8 +47,17 @@ class Watch(Generic[T]):
         Raises Closed if the stream has been closed. If the stream has failed permanently, raises
         the cause, such as NotAllowed for a revoked token.
         """
-        item = self._thread.run(lambda: self._feed.take(in_seconds(timeout)), undo=self._put_back)
+        item = self._next(lambda: self._feed.take(in_seconds(timeout)))
         return None if item is None else self._dress(item)
+
+    def _next(self, take: Callable[[], Awaitable[object]]) -> object:
+        if self._may_bypass_loop and (item := self._feed.take_at_once()) is not None:
+            return item
+        # After Ctrl-C, the next read must not overtake the item that the loop puts back.
+        self._may_bypass_loop = False
+        item = self._thread.run(take, undo=self._put_back)
+        self._may_bypass_loop = True
+        return item
 
     async def _put_back(self, item: object) -> None:
         if item is not None:
@@ -61,7 +71,7 @@ class Watch(Generic[T]):
         reader = threading.current_thread()
         take = functools.partial(self._feed.take_in_loop, reader)
         try:
-            while (item := self._thread.run(take, undo=self._put_back)) is not None:
+            while (item := self._next(take)) is not None:
                 yield self._dress(item)
         except Closed:
             if self._thread.is_inherited():

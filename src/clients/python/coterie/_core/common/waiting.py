@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import math
 import threading
+from collections import OrderedDict
 from typing import Any, Awaitable, Callable, Iterable, TypeVar
 
 from ...records import Duration
@@ -20,14 +21,26 @@ class Bell:
 
     def __init__(self) -> None:
         self._waiters: dict[asyncio.Future[None], None] = {}
+        self._competitors: OrderedDict[asyncio.Future[None], None] = OrderedDict()
 
     def ring(self) -> None:
         for waiter in self._waiters:
             _wake(waiter)
         self._waiters.clear()
+        self._wake_competitor()
 
-    async def until(self, condition: Callable[[], object], timeout: float | None = None) -> bool:
-        """False: the time was over first."""
+    def _wake_competitor(self) -> None:
+        if self._competitors:
+            _wake(self._competitors.popitem(last=False)[0])
+
+    async def until(self, condition: Callable[[], object], timeout: float | None = None, *,
+                    competes: bool = False) -> bool:
+        """Waits until the condition holds, and returns False if the timeout expires first.
+
+        All waiters that compete must have the same condition. A ring wakes only one of them. That
+        one wakes the next while the condition holds, even if it has been cancelled.
+        """
+        waiters = self._competitors if competes else self._waiters
         end = None if timeout is None or timeout == math.inf else monotonic() + timeout
         while not condition():
             left = None if end is None else end - monotonic()
@@ -36,13 +49,15 @@ class Bell:
             loop = asyncio.get_running_loop()
             waiter = loop.create_future()
             timer = None if left is None else loop.call_later(left, _wake, waiter)
-            self._waiters[waiter] = None
+            waiters[waiter] = None
             try:
                 await waiter
             finally:
-                self._waiters.pop(waiter, None)
+                waiters.pop(waiter, None)
                 if timer:
                     timer.cancel()
+                if competes and condition():
+                    self._wake_competitor()
         return True
 
 

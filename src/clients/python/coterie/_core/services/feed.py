@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import math
 from collections import deque
 from dataclasses import replace
@@ -104,13 +105,19 @@ class Feed(Generic[T]):
             self.client.check_open()
         if not self._has_begun:
             await self.open()
-        if not await self._bell.until(lambda: self._items and self._may_take() or self._is_over(),
-                                      timeout):
-            return None
-        if self._is_closed or not self._items:
-            raise self._end_error("the watch or worker is closed")
-        self._bell.ring()
-        return self._items.popleft()
+        end = math.inf if timeout is None else monotonic() + timeout
+        while await self._bell.until(lambda: self._items and self._may_take() or self._is_over(),
+                                     end - monotonic(), competes=True):
+            if self._is_closed or self._failure and not self._items:
+                raise self._end_error("the watch or worker is closed")
+            self._bell.ring()
+            with contextlib.suppress(IndexError):  # `take_at_once` was faster in another thread.
+                return self._items.popleft()
+        return None
+
+    def take_at_once(self) -> T | None:
+        """Returns the next item in any thread, or None if the reader has to call `take`."""
+        return None
 
     async def take_in_loop(self, reader: object) -> T | None:
         """Like `take`, but for a `for` loop, which the thread or task `reader` has started."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 from typing import TypeVar, Union
 
 from ...errors import Indeterminate
@@ -36,6 +37,20 @@ class _Watch(Feed[T]):
         if len(self._items) >= MOST_WAITING:
             self._bell.ring()
             await self._bell.until(lambda: len(self._items) < MOST_WAITING // 2)
+
+    async def take(self, timeout: float | None) -> T | None:
+        self._bell.ring()  # Threads that race in `take_at_once` can also take the last item.
+        return await super().take(timeout)
+
+    def take_at_once(self) -> T | None:
+        """Leaves the last item to `take`, which lets the stream continue."""
+        runtime = self.client.runtime
+        if len(self._items) < 2 or self._is_closed or runtime.is_closed or runtime.is_inherited():
+            return None
+        try:
+            return self._items.popleft()
+        except IndexError:
+            return None
 
 
 class ValueWatch(_Watch[Change], ReplicatedFeed[Change]):
@@ -196,9 +211,11 @@ class CacheWatch(_Watch[Invalidation], CacheSubscription[Invalidation]):
     _was_down = False
 
     def clear(self) -> None:
-        if not self._items or self._items[-1] != Reset():
-            self._items.append(Reset())
-            self._bell.ring()
+        with contextlib.suppress(IndexError):  # Another thread can take the last item at any time.
+            if self._items[-1] == Reset():
+                return
+        self._items.append(Reset())
+        self._bell.ring()
 
     def _meaning(self, line: Json) -> list[Invalidation]:
         kind = line.get("type")
