@@ -38,11 +38,17 @@ export class List<T> {
   }
 
   push(item: T): Link<T> {
-    return insertAfter(this.#ends.previous, item);
+    return insertAfter(this.#ends.previous, new Link(item));
+  }
+
+  /** Makes the link the last one, whether or not it is in a list. */
+  moveToEnd(link: Link<T>): void {
+    link.remove();
+    insertAfter(this.#ends.previous, link);
   }
 
   unshift(item: T): Link<T> {
-    return insertAfter(this.#ends, item);
+    return insertAfter(this.#ends, new Link(item));
   }
 
   shift(): T | undefined {
@@ -57,8 +63,7 @@ export class List<T> {
   }
 }
 
-function insertAfter<T>(previous: Link<T>, item: T): Link<T> {
-  const link = new Link(item);
+function insertAfter<T>(previous: Link<T>, link: Link<T>): Link<T> {
   link.previous = previous;
   link.next = previous.next;
   previous.next = link.next.previous = link;

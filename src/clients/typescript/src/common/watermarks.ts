@@ -12,8 +12,7 @@ export class Watermarks {
     const highest = Math.max(marks.get(key) ?? 0, number);
     marks.delete(key);
     if (highest > 0) this.#clients.set(client, marks.set(key, highest));
-    const [oldest = key] = marks.keys();
-    if (marks.size > MAX_KEYS) marks.delete(oldest);
+    if (marks.size > MAX_KEYS) marks.delete(marks.keys().next().value ?? key);
     return highest;
   }
 

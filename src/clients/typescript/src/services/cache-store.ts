@@ -1,8 +1,10 @@
 // The values of a loading cache, bounded by count and by age. It knows nothing of the cluster.
+import { Link, List } from "../common/list.js";
 import { later, now } from "../common/waiting.js";
 
 /** Expired values are freed in sweeps that are at least this far apart. */
 const SWEEP_MS = 100;
+const NO_TAGS: readonly string[] = [];
 
 export interface Limits {
   maxEntries: number;
@@ -10,20 +12,55 @@ export interface Limits {
   expireAfterAccessMs: number;
 }
 
-export interface Entry<V> {
-  value: V;
-  tags: readonly string[];
-  writtenAt: number;
-  usedAt: number;
+/** An entry is its own link in the order of use. The link's item is the key. */
+export class Entry<V> extends Link<string> {
+  readonly value: V;
+  readonly tags: readonly string[];
+  readonly writtenAt: number;
+  usedAt = now();
   /** When the value was written, or its latest refresh began. */
   refreshedAt: number;
+
+  constructor(key: string, value: V, tags: readonly string[], writtenAt: number) {
+    super(key);
+    this.value = value;
+    // The application may change its array, which would leave the key in the index of tags.
+    this.tags = tags.length > 0 ? NO_TAGS.concat(tags) : NO_TAGS;
+    this.writtenAt = this.refreshedAt = writtenAt;
+  }
+}
+
+/** The keys of each tag. Many tags have only one key, for which a `Set` would be too large. */
+class TagIndex {
+  readonly #keys = new Map<string, string | Set<string>>();
+
+  keysOf(tag: string): Iterable<string> {
+    const keys = this.#keys.get(tag) ?? [];
+    return typeof keys === "string" ? [keys] : keys;
+  }
+
+  add(tag: string, key: string): void {
+    const keys = this.#keys.get(tag);
+    if (typeof keys === "object") keys.add(key);
+    else this.#keys.set(tag, keys === undefined ? key : new Set([keys, key]));
+  }
+
+  delete(tag: string, key: string): void {
+    const keys = this.#keys.get(tag);
+    const wasLast = typeof keys === "object" ? keys.delete(key) && keys.size === 0 : keys === key;
+    if (wasLast) this.#keys.delete(tag);
+  }
 }
 
 export class CacheStore<V> {
   readonly #limits: Limits;
-  /** Both maps have the same entries, oldest first. The next to expire is first in one of them. */
+  /**
+   * Both have the same keys, oldest first. The next to expire is first in one of them. Only a sweep
+   * may iterate over the map, because V8 first walks past the slots of all deleted entries.
+   */
   readonly #byWrite = new Map<string, Entry<V>>();
-  readonly #byUse = new Map<string, Entry<V>>();
+  #byUse = new List<string>();
+  #byTag = new TagIndex();
   #timer: NodeJS.Timeout | undefined;
 
   constructor(limits: Limits) {
@@ -31,42 +68,46 @@ export class CacheStore<V> {
   }
 
   get size(): number {
-    return this.#byUse.size;
+    return this.#byWrite.size;
   }
 
   get(key: string): Entry<V> | undefined {
-    const [entry, time] = [this.#byUse.get(key), now()];
+    const [entry, time] = [this.#byWrite.get(key), now()];
     if (!entry || this.#expiryOf(entry) <= time) return undefined;
     entry.usedAt = time;
-    this.#byUse.delete(key);
-    this.#byUse.set(key, entry);
+    this.#byUse.moveToEnd(entry);
     return entry;
   }
 
   /** The value's age counts from `writtenAt`. */
   set(key: string, value: V, tags: readonly string[], writtenAt = now()): void {
-    const entry = { value, tags, writtenAt, usedAt: now(), refreshedAt: writtenAt };
+    const entry = new Entry(key, value, tags, writtenAt);
     this.delete(key);
     this.#byWrite.set(key, entry);
-    this.#byUse.set(key, entry);
-    this.#sweep();
-    const [leastUsed = key] = this.#byUse.keys();
-    if (this.size > this.#limits.maxEntries) this.delete(leastUsed);
+    this.#byUse.moveToEnd(entry);
+    for (const tag of entry.tags) this.#byTag.add(tag, key);
+    if (this.size > this.#limits.maxEntries) this.delete(this.#byUse.first ?? key);
+    if (!this.#timer) this.#sweepAt(this.#expiryOf(entry));
   }
 
   delete(key: string): void {
+    const entry = this.#byWrite.get(key);
+    if (!entry) return;
     this.#byWrite.delete(key);
-    this.#byUse.delete(key);
+    entry.remove();
+    for (const tag of entry.tags) this.#byTag.delete(tag, key);
   }
 
   deleteTagged(tag: string): void {
-    for (const [key, entry] of this.#byUse) if (entry.tags.includes(tag)) this.delete(key);
+    for (const key of this.#byTag.keysOf(tag)) this.delete(key);
   }
 
   clear(): void {
     this.#byWrite.clear();
-    this.#byUse.clear();
+    this.#byUse = new List();
+    this.#byTag = new TagIndex();
     clearTimeout(this.#timer);
+    this.#timer = undefined;
   }
 
   #expiryOf({ writtenAt, usedAt }: Entry<V>): number {
@@ -74,20 +115,24 @@ export class CacheStore<V> {
     return Math.min(writtenAt + expireAfterWriteMs, usedAt + expireAfterAccessMs);
   }
 
-  #sweep(): void {
-    let nextMs = Infinity;
-    for (const entries of [this.#byWrite, this.#byUse]) {
-      for (const [key, entry] of entries) {
-        const leftMs = this.#expiryOf(entry) - now();
-        if (leftMs > 0) {
-          nextMs = Math.min(nextMs, leftMs);
-          break;
-        }
-        this.delete(key);
-      }
+  #sweepAt(time: number): void {
+    if (time === Infinity) return;
+    this.#timer = later(Math.max(time - now(), SWEEP_MS), () => {
+      this.#timer = undefined;
+      const written = this.#byWrite.keys();
+      this.#sweepAt(Math.min(
+        this.#deleteExpired(() => written.next().value),
+        this.#deleteExpired(() => this.#byUse.first)));
+    }).unref();
+  }
+
+  /** Deletes the entries of successive keys until one has not expired, and returns its expiry. */
+  #deleteExpired(nextKey: () => string | undefined): number {
+    for (let key; (key = nextKey()) !== undefined; ) {
+      const expiry = this.#expiryOf(this.#byWrite.get(key) as Entry<V>);
+      if (expiry > now()) return expiry;
+      this.delete(key);
     }
-    clearTimeout(this.#timer);
-    if (nextMs === Infinity) return;
-    this.#timer = later(Math.max(nextMs, SWEEP_MS), () => { this.#sweep(); }).unref();
+    return Infinity;
   }
 }
