@@ -5,14 +5,18 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static support.Waiting.eventually;
 
+import coterie.internal.Json;
+import coterie.internal.transport.Request;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Consumer;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -20,6 +24,33 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** Journal pages, polling consumers, and gaps. */
 final class JournalsTest extends Fixture {
+  @Test
+  void eventsOfOneTurnShareASwitchToTheCallbackThread() throws Exception {
+    var client = client(plain);
+    var watch = new Watch<>(client, () -> new Source<Long>() {
+      @Override
+      public Request request() {
+        return Request.get("journals", "j");
+      }
+
+      @Override
+      public void onLine(Json line, Consumer<Long> out) {
+        out.accept(line.number("id"));
+      }
+    });
+    var seen = new CopyOnWriteArrayList<Long>();
+    var wasIdle = new CompletableFuture<Boolean>();
+    try (var delivery = (Delivery<?>) watch.listenInBackground(seen::add)) {
+      client.transport().loop().post(() -> {
+        delivery.onLine(null, Json.of(Map.of("id", 1)), 1);
+        delivery.onLine(null, Json.of(Map.of("id", 2)), 1);
+        wasIdle.complete(delivery.awaitIdle(System.nanoTime()) && seen.isEmpty());
+      });
+      assertTrue(wasIdle.get());
+      eventually(() -> seen, List.of(1L, 2L)::equals);
+    }
+  }
+
   @Test
   void journalIsAppendedToOnceReadInPagesAndProcessedInParts() throws Exception {
     var items = IntStream.range(0, 5).mapToObj(i -> new Journal.Item("t", ODD + i)).toList();

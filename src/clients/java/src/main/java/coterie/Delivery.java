@@ -180,7 +180,10 @@ final class Delivery<T> implements Feed.Reader, Flow.Subscription, Subscription,
   private synchronized void offer(T event) {
     if (!cancelled && !complete && failure == null) {
       waiting.add(event);
-      wake();
+      // The events of one turn of the loop share a switch to the callback thread.
+      if (waiting.size() == 1) {
+        transport.loop().postUrgent(this::wake);
+      }
     }
   }
 
@@ -188,7 +191,7 @@ final class Delivery<T> implements Feed.Reader, Flow.Subscription, Subscription,
     return !cancelled && (waiting.isEmpty() ? complete || failure != null : demand > 0);
   }
 
-  private void wake() {
+  private synchronized void wake() {
     if (!running && hasNews()) {
       running = true;
       transport.threads().execute(context.bind(this::deliver));
