@@ -62,6 +62,26 @@ def options(node):
     equal((sent.sequence, sent.headers.get("traceparent")), ("2 1 0 automatic", None))
 
 
+@rule("Combine adds", "A large message that travels alone is the body of its request, also when it is resent", {
+    "binary": ({"hex": "ff" * 2000}, b"\xff" * 2000, "true"), "text": ({"message": "ä" * 2000}, "ä".encode() * 2000, None)})
+def plain_body(node, case):
+    node.on(ADD, when(lambda add: add.handle == "h1", hold, ok(ids=[7])))
+    [call] = start(node.connect(asynchronous=True), {**case[0], "group": "ä b", "delay": 1, "traceparent": TRACE})
+    first = node.wait(ADD)
+    node.end_session("h1")
+    equal(call.outcome(), 7)
+    for add, is_automatic in (first, True), (node.seen(ADD, handle="h2")[0], False):
+        equal((add.body, add.binary, add.group, add.delay_ms, add.headers["traceparent"]), (*case[1:], "ä b", "1000", TRACE))
+        equal((add.idempotency_key, "automatic" in add.sequence), (first.idempotency_key, is_automatic))
+
+
+@rule("Combine adds", "Large binary messages are not combined")
+def large_binary(node):
+    _, calls = combine(node, [{"hex": "ff" * 150_000}] * 3, ok(ids=[7]))
+    equal(outcomes(calls), [7] * 3)
+    equal({len(add.body) for add in node.seen(ADD, lambda add: add.number > 1)}, {150_000})
+
+
 @rule("Combine adds", "A request with a caller's own key is not automatic")
 def own_keys(node):
     _, calls = combine(node, [1, 2, {"message": "3", "key": "c"}, {"message": "4", "key": "d"}], accept_entries)

@@ -127,6 +127,20 @@ def later_traces(bed: Testbed) -> None:
         task.finish(outcome="done")
 
 
+@scenario("Queues", "A large message keeps its bytes, its options and its idempotency key", unsupported=("Python",))
+def large_messages(bed: Testbed) -> None:
+    """No header can carry the last two keys, which Python therefore refuses."""
+    data = bytes(range(256)).hex() * 8
+    options = {"type": "ä+ b&c=%41", "group": "g/..", "attempts": 7}
+    for client, name in both_modes(bed, "large"):
+        for key in ('"ä" k', " k", "k "):
+            entry = client.add(name=name, hex=data, key=key, traceparent=TRACE, not_before="2020-01-01T00:00:00Z", **options)
+            expected = {"message": data, "binary": True, "key": key, "traceparent": TRACE, **options}
+            equal(pick(bed.http("a", "GET", f"entry/{name}", id=str(entry)), *expected), list(expected.values()))
+            for message in ("short", "long" * 1000):
+                equal(client.add_if_absent(name=name, message=message, key=key), [entry, True])
+
+
 @scenario("Queues", "Progress, results, trace context and binary messages", timing=True)
 def results(bed: Testbed) -> None:
     for client, name in both_modes(bed, "results"):

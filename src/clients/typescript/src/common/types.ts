@@ -5,7 +5,7 @@ export type Data = string | Uint8Array;
 
 /**
  * A received value or message body. `text` is `bytes` decoded as UTF-8, with invalid sequences
- * replaced by U+FFFD.
+ * replaced by U+FFFD. Large binary content is decoded only when you first read `text`.
  */
 export interface Content {
   readonly bytes: Uint8Array;

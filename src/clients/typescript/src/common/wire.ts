@@ -1,4 +1,5 @@
 // How requests and JSON are written: snake_case at the node, camelCase here.
+import { isUtf8 } from "node:buffer";
 import { types } from "node:util";
 
 import { CoterieError } from "./errors.js";
@@ -10,6 +11,8 @@ export const MOST_BYTES = 64 << 20;
 /** A node accepts a body of 4 MiB, but proxies often accept only 1 MiB. */
 export const MAX_BATCH_BYTES = 1_000_000;
 const MAX_CACHED_KEYS = 1_000;
+/** Fewer bytes are decoded sooner than an accessor is defined. */
+const MIN_LAZY_BYTES = 512;
 
 export interface Request {
   /** Doing it twice does no harm, so it is retried after a lost answer. */
@@ -176,8 +179,26 @@ export function hexOf(data: Data): string {
   return Buffer.from(data).toString("hex");
 }
 
-export function contentOf(text: string | undefined, hex: string | undefined): Content {
-  if (hex === undefined) return { bytes: Buffer.from(text ?? ""), text: text ?? "" };
-  const bytes = Buffer.from(hex, "hex");
-  return { bytes, text: bytes.toString() };
+/** Adds the bytes and their text. Invalid UTF-8 is slow to decode, so that waits for a reader. */
+export function withContent<T extends object>(fields: T, bytes: Buffer): T & Content {
+  if (bytes.length < MIN_LAZY_BYTES || isUtf8(bytes)) {
+    return Object.assign(fields, { bytes, text: bytes.toString() });
+  }
+  let text: string | undefined;
+  return Object.defineProperty(Object.assign(fields, { bytes }), "text", {
+    get: () => (text ??= bytes.toString()),
+    set: (value: string) => (text = value),
+    enumerable: true,
+    configurable: true,
+  }) as T & Content;
+}
+
+/** Adds the content of a JSON response to `fields`. Spreading the result would decode its text. */
+export function contentOf<T extends object = object>(
+  text: string | undefined,
+  hex: string | undefined,
+  fields = {} as T,
+): T & Content {
+  if (hex !== undefined) return withContent(fields, Buffer.from(hex, "hex"));
+  return Object.assign(fields, { bytes: Buffer.from(text ?? ""), text: text ?? "" });
 }

@@ -186,7 +186,7 @@ export class Jobs {
     interface Output { run: Run; output?: string; outputHex?: string }
     const request = { path: "output", name: id, query: { fence: options.fence }, returns: ["run"] };
     const found = await unless("not_found", this.#transport.read<Output>(request, options));
-    return found && { run: found.run, ...contentOf(found.output, found.outputHex) };
+    return found && contentOf(found.output, found.outputHex, { run: found.run });
   }
 
   /**

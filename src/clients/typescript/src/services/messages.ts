@@ -89,7 +89,7 @@ type Omitted = { type: "omitted" } & Pick<Message, "sender" | "boot" | "seq">;
 interface Gap { type: "gap" }
 
 function received<T>({ body, bodyHex, ...rest }: Sent<T>): T {
-  return { ...rest, ...contentOf(body, bodyHex) } as T;
+  return contentOf(body, bodyHex, rest) as T;
 }
 
 /**

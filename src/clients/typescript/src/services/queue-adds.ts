@@ -7,34 +7,43 @@ import {
 import { List, type Link } from "../common/list.js";
 import type { CallOptions } from "../common/types.js";
 import { nextTurn, now, Scope, Silence, watchdog } from "../common/waiting.js";
-import { headerOf, MAX_BATCH_BYTES, toJson, type JsonRequest } from "../common/wire.js";
+import {
+  headerOf, MAX_BATCH_BYTES, toJson, type JsonRequest, type Request,
+} from "../common/wire.js";
 import type { Answer } from "../transport/reply.js";
 import type { Session } from "../session/session.js";
 import { resent, type Sessions } from "../session/sessions.js";
-import type { EncodedEntry } from "./queue-codec.js";
+import { jsonFormOf, suitsPlainBody, type EncodedEntry } from "./queue-codec.js";
 import type { AddedEntry } from "./queue-types.js";
 
 const MAX_BATCH = 1_000;
 /** The cluster forgets generated keys early only if their request has no other keys. */
 const MAX_MIXED_BATCH = 16;
+/** The hexadecimal digits of a larger binary message cost more than a commit of its own. */
+const MAX_COMBINED_BINARY = 64 << 10;
 
 /** Returns an atomic add. The node gives the key `KEY/POSITION` to each entry that has none. */
 export function addRequest(
   name: string,
   entries: EncodedEntry[],
   options: { key: string; isGenerated: boolean; traceparent?: string | undefined },
-  body = toJson({ entries }),
+  json?: string,
 ): JsonRequest {
-  const { key, isGenerated, traceparent } = options;
-  return {
-    method: "POST",
-    path: "queue-batches",
-    name,
-    returns: ["ids"],
-    headers: { "Idempotency-Key": headerOf(key), ...(traceparent && { Traceparent: traceparent }) },
-    hasAutomaticKey: isGenerated && entries.every((entry) => !entry.key),
-    body,
-  };
+  const headers = headersOf(options.key, options.traceparent);
+  const hasAutomaticKey = options.isGenerated && entries.every((entry) => !entry.key);
+  const request = { method: "POST", name, returns: ["ids"], headers, hasAutomaticKey } as const;
+  const only = entries.length === 1 ? entries[0] : undefined;
+  if (!only || !suitsPlainBody(only)) {
+    const body = json ?? toJson({ entries: entries.map(jsonFormOf) });
+    return { ...request, path: "queue-batches", body };
+  }
+  const { message, key = `${options.key}/0`, traceparent = options.traceparent, ...fields } = only;
+  const query = { ...fields, binary: typeof message !== "string" || undefined };
+  return { ...request, path: "queues", query, headers: headersOf(key, traceparent), body: message };
+}
+
+function headersOf(key: string, traceparent: string | undefined): Request["headers"] {
+  return { "Idempotency-Key": headerOf(key), ...(traceparent && { Traceparent: traceparent }) };
 }
 
 function idsOf({ json }: Answer, count?: number): number[] {
@@ -59,7 +68,7 @@ interface Pending {
   reject(error: unknown): void;
 }
 
-/** The entry of an `add`, or the request of an `addAll`, which is never part of a batch. */
+/** The entry of an `add`, or a request that is never part of a batch, as that of an `addAll`. */
 interface Single { entry: EncodedEntry; json: string }
 interface Whole { request: JsonRequest; key: string }
 type Call = Pending & Single;
@@ -68,6 +77,12 @@ type Call = Pending & Single;
 interface Flight {
   calls: Set<Pending>;
   scope: Scope;
+}
+
+function requestFor(name: string, { traceparent, ...entry }: EncodedEntry): Whole {
+  const key = randomUUID();
+  const request = addRequest(name, [entry], { key, isGenerated: true, traceparent });
+  return { request, key: entry.key ?? `${key}/0` };
 }
 
 function unconfirmed(key: string | undefined, cause: unknown): CoterieError {
@@ -154,7 +169,7 @@ class Batcher {
       proceed?.();
     };
     try {
-      const { request, key } = "request" in call ? call : this.#requestFor(call.entry);
+      const { request, key } = "request" in call ? call : requestFor(this.#name, call.entry);
       const timeoutMs = Math.max(call.deadline - now(), 1);
       const written = this.#sessions.write(request, { signal, timeoutMs, onLimit }, resentAfter);
       call.resolve(idsOf(await namingKey(key, written), "request" in call ? undefined : 1));
@@ -163,12 +178,6 @@ class Batcher {
       this.#noteLimit(error);
       call.reject(uncertainKey && !signal?.aborted ? unconfirmed(uncertainKey, error) : error);
     }
-  }
-
-  #requestFor({ traceparent, ...entry }: EncodedEntry): Whole {
-    const key = randomUUID();
-    const request = addRequest(this.#name, [entry], { key, isGenerated: true, traceparent });
-    return { request, key: entry.key ?? `${key}/0` };
   }
 
   async #sendBatch(session: Session, batch: Call[]): Promise<void> {
@@ -198,7 +207,7 @@ class Batcher {
         } else if (mayResend) {
           call.resentAfter ??= seenIndex;
           call.entry.key = call.uncertainKey;
-          call.json = toJson(call.entry);
+          call.json = toJson(jsonFormOf(call.entry));
         } else if (hasCode(error, "indeterminate")) {
           this.#remove(call);
           call.reject(unconfirmed(call.uncertainKey, error));
@@ -265,14 +274,17 @@ export class QueueAdds {
 
   /** Adds one entry, and returns its id. */
   async add(name: string, entry: EncodedEntry, options: CallOptions): Promise<number> {
-    return (await this.send(name, { entry, json: toJson(entry) }, options))[0] as number;
+    const { message } = entry;
+    const travelsAlone = Buffer.isBuffer(message) && message.length > MAX_COMBINED_BINARY;
+    const content =
+      travelsAlone ? requestFor(name, entry) : { entry, json: toJson(jsonFormOf(entry)) };
+    return (await this.send(name, content, options))[0] as number;
   }
 
   /** Adds one entry in a request of its own, and returns whether its key was in use. */
   async addIfAbsent(name: string, entry: EncodedEntry, options: CallOptions): Promise<AddedEntry> {
-    const key = randomUUID();
-    const request = addRequest(name, [entry], { key, isGenerated: true });
-    const answer = await namingKey(entry.key ?? `${key}/0`, this.#sessions.write(request, options));
+    const { request, key } = requestFor(name, entry);
+    const answer = await namingKey(key, this.#sessions.write(request, options));
     return { id: idsOf(answer, 1)[0] as number, duplicate: "duplicates" in answer.json };
   }
 

@@ -7,7 +7,7 @@ import { CoterieError } from "../common/errors.js";
 import { HttpNames } from "../common/http-names.js";
 import { rejectUnknown } from "../common/options.js";
 import type { Data } from "../common/types.js";
-import { contentOf, type Request } from "../common/wire.js";
+import { contentOf, hexOf, withContent, type Request } from "../common/wire.js";
 import type {
   EntryFilter, EntryState, EntryStatus, NewQueueEntry, QueueConfiguration, QueueDetails, QueueEntry,
   ReceivedEntry,
@@ -15,6 +15,12 @@ import type {
 
 const TRACEPARENT =
   /^(?!ff|00.{53}-)[\da-f]{2}-(?!0{32})[\da-f]{32}-(?!0{16})[\da-f]{16}-[\da-f]{2}(-[^,]*)?$/;
+/** A shorter message costs the same in JSON. */
+const MIN_PLAIN_LENGTH = 1_024;
+const STRING_FIELDS = ["type", "key", "group", "notBefore", "traceparent"];
+const NUMBER_FIELDS = ["priority", "delayMs", "expiresMs", "handlerTimeoutMs", "attempts"];
+/** A string that both a header and a query can carry. */
+const HEAD_VALUE = /^(?! )[^\p{Cc}\p{Cs}]{1,200}(?<! )$/u;
 const ENTRY = new HttpNames("a queue entry", { idempotencyKey: "key" });
 const SETTINGS = new HttpNames("a queue's configuration", {
   backoffMs: "pauseMs", maxBackoffMs: "longestPauseMs", dedupWindowMs: "keyWindowMs",
@@ -25,9 +31,9 @@ const INFO = new HttpNames("a queue", {
   settings: "options",
 });
 
-export interface EncodedEntry extends Omit<NewQueueEntry, "idempotencyKey" | "notBefore"> {
+/** Its message is a string unless it is not UTF-8. */
+export interface EncodedEntry extends Omit<NewQueueEntry<Data>, "idempotencyKey" | "notBefore"> {
   key?: string | undefined;
-  binary?: true;
   notBefore?: string | undefined;
 }
 /** An entry as a node sends it. */
@@ -72,8 +78,26 @@ export function encodeEntry({ message, ...given }: NewQueueEntry<Data>): Encoded
   if (fields.delayMs !== undefined && fields.delayMs < 0) fields.delayMs = 0;
   if (!types.isUint8Array(message)) return { message, ...fields };
   const bytes = Buffer.from(message);
-  if (isUtf8(bytes)) return { ...fields, message: bytes.toString() };
-  return { ...fields, message: bytes.toString("hex"), binary: true };
+  return { ...fields, message: isUtf8(bytes) ? bytes.toString() : bytes };
+}
+
+/** Returns the entry as a member of a JSON body. */
+export function jsonFormOf(entry: EncodedEntry): object {
+  const { message } = entry;
+  return types.isUint8Array(message) ? { ...entry, message: hexOf(message), binary: true } : entry;
+}
+
+/**
+ * Returns whether the message should be the body of a request, which spares the node its JSON. The
+ * other fields then travel in the request's head, which must not change their meaning.
+ */
+export function suitsPlainBody({ message, ...fields }: EncodedEntry): boolean {
+  const isData = typeof message === "string" ? message.isWellFormed() : types.isUint8Array(message);
+  return isData && message.length >= MIN_PLAIN_LENGTH &&
+    Object.entries<unknown>(fields).every(([name, value]) => value === undefined ||
+      (typeof value === "string"
+        ? STRING_FIELDS.includes(name) && HEAD_VALUE.test(value)
+        : NUMBER_FIELDS.includes(name) && Number.isFinite(value)));
 }
 
 /** Adds `bytes`. It is not enumerable, so that a logged or serialized entry has one message. */
@@ -92,8 +116,9 @@ export function decodeEntry(entry: NodeEntry): ReceivedEntry {
 
 /** Returns an entry's decoded message. Throws `bad_answer` if the codec refuses it. */
 export function valueOf(codec: Codec<unknown>, entry: ReceivedEntry): unknown {
-  const text = entry.binary ? Buffer.from(entry.bytes).toString() : entry.message;
-  return decodeValue(codec, { bytes: entry.bytes, text }, `entry ${entry.id}`);
+  const { binary, bytes, message } = entry;
+  const content = binary ? withContent({}, Buffer.from(bytes)) : { bytes, text: message };
+  return decodeValue(codec, content, `entry ${entry.id}`);
 }
 
 export function decodeStatus({ result, resultHex, ...status }: EncodedStatus): EntryStatus {

@@ -3,7 +3,7 @@ import { CoterieError } from "../common/errors.js";
 import { checkName } from "../common/names.js";
 import { rejectUnknown } from "../common/options.js";
 import { hexOf, toJson, type Request } from "../common/wire.js";
-import { encodeEntry } from "./queue-codec.js";
+import { encodeEntry, jsonFormOf } from "./queue-codec.js";
 import type { QueueDelivery } from "./queue-types.js";
 import type { Change, Transaction } from "./transaction-types.js";
 
@@ -43,7 +43,7 @@ export function transactionRequest(transaction: Partial<Transaction>): Request {
   const fails = enqueue.some((entry) => entry.idempotencyKey && !entry.skipIfDuplicate);
   // Without the header, entries are skipped anyway. A 1.3.0 node refuses the field.
   const entries = enqueue.map(({ skipIfDuplicate, ...entry }) => ({
-    ...encodeEntry(entry),
+    ...jsonFormOf(encodeEntry(entry)),
     skipIfDuplicate: fails && entry.idempotencyKey && skipIfDuplicate ? true : undefined,
   }));
   const body = toJson({

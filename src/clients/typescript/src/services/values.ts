@@ -7,7 +7,7 @@ import type {
   CallOptions, Content, Data, FeedOptions, GuardedOptions, ReadOptions,
 } from "../common/types.js";
 import { Scope, type Priority } from "../common/waiting.js";
-import { contentOf, guardQuery, MOST_BYTES, type Request } from "../common/wire.js";
+import { contentOf, guardQuery, MOST_BYTES, withContent, type Request } from "../common/wire.js";
 import { Feed, type Cut } from "../transport/feed.js";
 import type { Transport } from "../transport/transport.js";
 import type { Sessions } from "../session/sessions.js";
@@ -89,14 +89,14 @@ type ValueLine =
   | ChangeLine;
 
 function valueOf({ key, revision, value, valueHex }: Listed): Value {
-  return { key, revision, ...contentOf(value, valueHex) };
+  return contentOf(value, valueHex, { key, revision });
 }
 
 function changeOf(line: ChangeLine): ValueEvent {
-  const { type, key, revision, ended = false } = line;
+  const { type, key, revision, value, valueHex, ended = false } = line;
   const last = line.after === undefined ? {} : { after: line.after };
-  if (type === "put") return { type, ...valueOf(line), ...last };
-  return { type, key, revision, ended, ...last };
+  if (type !== "put") return { type, key, revision, ended, ...last };
+  return Object.assign(contentOf(value, valueHex, { type, key, revision }), last);
 }
 
 function checkRevision(revision: number | null | undefined): void {
@@ -145,7 +145,7 @@ export class Values {
     const query = { stale: options.stale, maxAgeMs: options.maxAgeMs };
     const request = { method: "GET", path: "values", name: key, query, returns: "value" } as const;
     const { revision, body } = await this.#transport.send(request, options);
-    return revision === 0 ? undefined : { key, revision, bytes: body, text: body.toString() };
+    return revision === 0 ? undefined : withContent({ key, revision }, body);
   }
 
   /**
@@ -369,9 +369,11 @@ export class Values {
             after = undefined;
             yield { type: "reset" };
             break;
-          case "value":
-            yield { type: "value", ...valueOf(line) };
+          case "value": {
+            const { type, key, revision } = line;
+            yield contentOf(line.value, line.valueHex, { type, key, revision });
             break;
+          }
           case "listed":
             after = line.after;
             yield { type: "listed", after: line.after };

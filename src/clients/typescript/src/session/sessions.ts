@@ -44,7 +44,7 @@ interface UseOptions extends CallLimits {
 export function resent(request: Request, resentAfter: number | undefined): Request {
   if (resentAfter === undefined) return request;
   // A queue forgets automatic keys early, but must keep these for late copies of the first attempt.
-  const hasAutomaticKey = request.hasAutomaticKey && request.path !== "queue-batches";
+  const hasAutomaticKey = request.hasAutomaticKey && !request.path.startsWith("queue");
   return { ...request, query: { ...request.query, resentAfter }, hasAutomaticKey };
 }
 

@@ -14,10 +14,12 @@ import java.util.Deque;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.UnaryOperator;
+import java.util.regex.Pattern;
 
 /**
  * Adds entries to queues. Each queue has one request in flight, which keeps the order of the calls,
@@ -30,6 +32,11 @@ final class Producer {
   static final int MAX_BATCH_BYTES = 256 << 10;
   /** The cluster forgets automatic keys early only if their request has no other keys. */
   private static final int MAX_MIXED_ENTRIES = 16;
+  /** A shorter message costs the same in JSON. */
+  private static final int MIN_PLAIN_LENGTH = 1024;
+  /** A string that both a header and a query can carry. */
+  private static final Pattern HEAD_VALUE =
+      Pattern.compile("(?!\\p{Z})[^\\p{Cc}\\p{Cs}]{1,200}(?<!\\p{Z})");
   /** The errors that are true of every call in a batch. */
   private static final Set<String> OUTAGES = Set.of("unreachable", "no_quorum");
 
@@ -52,10 +59,51 @@ final class Producer {
     return add.ids;
   }
 
-  private static Request request(String queue, List<Map<String, Object>> entries) {
-    return new Request("POST", "queue-batches", queue).exactlyOnce()
-        .key(UUID.randomUUID().toString()).automaticKey(!anyHasKey(entries))
-        .json(Map.of("entries", entries));
+  /** Returns an atomic add, in which an entry without a key has the key KEY/POSITION. */
+  static Request request(String queue, List<Map<String, Object>> entries) {
+    var key = UUID.randomUUID().toString();
+    var request = entries.size() == 1 && suitsPlainBody(entries.get(0))
+        ? plainRequest(queue, entries.get(0), key + "/0")
+        : new Request("POST", "queue-batches", queue).key(key).json(Map.of("entries", entries));
+    return request.exactlyOnce().automaticKey(!anyHasKey(entries));
+  }
+
+  /**
+   * Returns whether the message should be the body of a request, which spares the node its JSON.
+   * The other fields then travel in the request's head, which must not change their meaning.
+   */
+  private static boolean suitsPlainBody(Map<String, Object> entry) {
+    var message = entry.get("message");
+    int length = message instanceof Json.Hex hex ? hex.bytes().length
+        : message instanceof String text ? text.length() : 0;
+    return length >= MIN_PLAIN_LENGTH && optionsOf(entry).values().stream().allMatch(value ->
+        value instanceof String text ? HEAD_VALUE.matcher(text).matches() : value != null);
+  }
+
+  private static Request plainRequest(String queue, Map<String, Object> entry, String defaultKey) {
+    var request = new Request("POST", "queues", queue);
+    var options = optionsOf(entry);
+    request.key((String) Objects.requireNonNullElse(options.remove("key"), defaultKey));
+    if (options.remove("traceparent") instanceof String traceparent) {
+      request.header("Traceparent", traceparent);
+    }
+    options.forEach(request::option);
+    var message = entry.get("message");
+    return request.body(
+        message instanceof Json.Hex hex ? hex.bytes() : Request.utf8((String) message));
+  }
+
+  private static Map<String, Object> optionsOf(Map<String, Object> entry) {
+    var options = new HashMap<>(entry);
+    options.remove("message");
+    return options;
+  }
+
+  /** Returns the entry's bytes in a batch. It rejects an entry that the loop could not encode. */
+  private static long sizeOf(Map<String, Object> entry) {
+    return entry.get("message") instanceof Json.Hex hex
+        ? "\"message\":\"\",".length() + 2L * hex.bytes().length + sizeOf(optionsOf(entry))
+        : Request.utf8(Json.write(entry)).length + 1;
   }
 
   private static boolean anyHasKey(List<Map<String, Object>> entries) {
@@ -66,7 +114,7 @@ final class Producer {
   private final class Add {
     private final String queue;
     private final List<Map<String, Object>> entries;
-    private final int bytes;
+    private final long bytes;
     private final boolean hasOwnKeys;
     private final long deadline = transport.deadline();
     private final Promise<List<Long>> ids;
@@ -76,8 +124,7 @@ final class Producer {
     Add(String queue, List<Map<String, Object>> entries) {
       this.queue = queue;
       this.entries = entries;
-      // This also rejects an entry that the loop could not encode.
-      bytes = Request.utf8(Json.write(List.of(queue, entries))).length;
+      bytes = Request.utf8(queue).length + entries.stream().mapToLong(Producer::sizeOf).sum();
       hasOwnKeys = anyHasKey(entries);
       ids = transport.loop().promise();
     }

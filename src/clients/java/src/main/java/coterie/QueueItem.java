@@ -1,13 +1,15 @@
 package coterie;
 
+import coterie.internal.Json;
+import java.nio.ByteBuffer;
+import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
-import java.util.Arrays;
 import java.util.HashMap;
-import java.util.HexFormat;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.regex.Pattern;
 
@@ -29,14 +31,17 @@ public final class QueueItem {
    * {@link WorkQueue.Work#bytes}.
    */
   public static QueueItem ofBytes(byte[] message) {
-    var text = new String(message, StandardCharsets.UTF_8);
-    return Arrays.equals(text.getBytes(StandardCharsets.UTF_8), message) ? new QueueItem(text)
-        : new QueueItem(HexFormat.of().formatHex(message)).with("binary", true);
+    try {
+      var text = StandardCharsets.UTF_8.newDecoder().decode(ByteBuffer.wrap(message));
+      return new QueueItem(text.toString());
+    } catch (CharacterCodingException e) {
+      return new QueueItem("").with("message", new Json.Hex(message.clone())).with("binary", true);
+    }
   }
 
   /** Returns the message, or its hexadecimal digits if it is not UTF-8. */
   public String message() {
-    return (String) members.get("message");
+    return Objects.toString(members.get("message"), null);
   }
 
   /** Replaces the message, and keeps the entry's options. */
@@ -146,7 +151,7 @@ public final class QueueItem {
   }
 
   QueueItem copy() {
-    var copy = new QueueItem(message());
+    var copy = new QueueItem("");
     copy.members.putAll(members);
     return copy.skipIfDuplicate(skipsIfDuplicate);
   }
@@ -163,11 +168,12 @@ public final class QueueItem {
     return copy;
   }
 
-  /** Returns the number of characters in the entry's string fields. */
+  /** Returns the number of characters in the entry's strings, as they are in JSON. */
   long length() {
     long total = 0;
     for (var value : members.values()) {
-      total += value instanceof String text ? text.length() : 0;
+      total += value instanceof String text ? text.length()
+          : value instanceof Json.Hex hex ? 2L * hex.bytes().length : 0;
     }
     return total;
   }

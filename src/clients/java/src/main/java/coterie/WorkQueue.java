@@ -12,7 +12,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import java.util.stream.Stream;
@@ -159,9 +158,7 @@ public final class WorkQueue {
     }
     var additions = new Additions(client, name, List.of(item));
     return additions.call(() -> {
-      var json = calls.json(new Request("POST", "queue-batches", name).exactlyOnce()
-          .key(UUID.randomUUID().toString())
-          .json(Map.of("entries", List.of(additions.items().get(0).members()))));
+      var json = calls.json(Producer.request(name, List.of(additions.items().get(0).members())));
       return new Added((Long) json.list("ids").get(0), json.has("duplicates"));
     }, added -> List.of(added.id()));
   }

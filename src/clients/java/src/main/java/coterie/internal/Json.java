@@ -18,6 +18,14 @@ public final class Json {
 
   private final Map<String, ?> members;
 
+  /** Bytes that write() encodes as a string of hexadecimal digits. */
+  public record Hex(byte[] bytes) {
+    @Override
+    public String toString() {
+      return HexFormat.of().formatHex(bytes);
+    }
+  }
+
   /** Wraps a map whose keys are strings, as those of JsonReader are. */
   @SuppressWarnings("unchecked")
   private Json(Map<?, ?> members) {
@@ -142,6 +150,8 @@ public final class Json {
       out.append(']');
     } else if (value instanceof String || value instanceof Instant) {
       quote(value.toString(), out);
+    } else if (value instanceof Hex) {
+      out.append('"').append(value).append('"');
     } else if (value instanceof Duration span) {
       out.append(span.toMillis());
     } else if (value == NULL || value instanceof Boolean

@@ -19,7 +19,7 @@ final class Routes {
         "GET instances", "GET events", "GET tokens", "POST questions/", "POST leases/caches",
         "GET index-feeds/");
     returns("revision", "PUT values/", "DELETE values/", "POST transactions");
-    returns("ids", "POST queue-batches/", "POST journal-batches/");
+    returns("ids", "POST queues/", "POST queue-batches/", "POST journal-batches/");
     returns("count", "POST entries/", "POST aside/", "DELETE aside/", "DELETE queue-keys/",
         "GET cursors/", "DELETE runs/");
     returns("name", "GET locks/", "GET queues/");
