@@ -229,6 +229,7 @@ def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
         suite(user, "mocked", world)
         suite(user, "http", world)
         suite(user, "protocol", world)
+        suite(user, "costs", world)
         suite(user, "realms", world)
         suite(user, "released-api", world)
         suite(user, "cli-options", world)

@@ -86,7 +86,7 @@ export const ESSENTIAL = { timeoutMs: Infinity, isEssential: true } as const;
 
 export class Session {
   readonly transport: Transport;
-  /** Notified when the state changes, a poll responds, the last write resolves, or on a lapse. */
+  /** Notified when the state changes, a poll responds, or on a lapse. */
   readonly changed = new Condition();
   /** The tickets of the deliveries that have started and have no confirmed result. */
   readonly started = new Set<string>();
@@ -112,15 +112,17 @@ export class Session {
   readonly #process: string | undefined;
   readonly #sequence: Sequence;
   readonly #ended = new Scope();
+  /** Notified when the last write resolves. */
+  readonly #idle = new Condition();
   #validUntil: number;
   /** The log index of the latest write that has succeeded, or else that of the opening. */
   #writtenIndex: number;
   #timer: NodeJS.Timeout | undefined;
   /** When the clock should next be read, and how late the reads since the last renewal were. */
   #clock = { dueAt: Infinity, lateMs: 0 };
-  #known: string[] = [];
+  #known = new Set<string>();
   /** The tickets among `#known` for which an overdue notice has arrived. */
-  #overdue: string[] = [];
+  #overdue = new Set<string>();
   /** The index of the latest poll response that contained no work. */
   #drainedIndex = 0;
   /** The highest index that `drainTo` was called with. */
@@ -172,6 +174,11 @@ export class Session {
 
   get isWriting(): boolean {
     return !this.#sequence.isIdle;
+  }
+
+  /** Resolves once no write is pending, or after `ms`. */
+  async awaitWrites(ms = Infinity): Promise<void> {
+    await this.#idle.until(() => !this.isWriting, ms);
   }
 
   /** Reads the clock, and lets the session lapse if its validity has ended. */
@@ -287,7 +294,7 @@ export class Session {
       scope.leave();
       const isAbandoned = doubt !== undefined || options.isAbandoned?.() === true;
       if (slot) this.#sequence.resolve(slot, isAbandoned);
-      if (!this.isWriting) this.changed.notify();
+      if (!this.isWriting) this.#idle.notify();
     }
   }
 
@@ -488,18 +495,18 @@ export class Session {
     const isDraining = this.#drainedIndex < this.#drainTarget;
     this.#longPoll = isDraining ? undefined : new Scope();
     const waitMs = isDraining ? DRAIN_WAIT_MS : Math.min(Math.floor(this.#grant.ttlMs / 8), 1_000);
-    const body = toJson({ after: this.state.index, known: this.#known, waitMs });
+    const body = toJson({ after: this.state.index, known: [...this.#known], waitMs });
     const response = await this.call<Polled>(
       requiringQuorum({ method: "POST", path: "session/poll", body, waitMs, returns: ["work"] }),
       { signal: this.#longPoll, streak, ...HEARTBEAT },
     );
     this.#accept(response);
     this.hasQuorum = this.wasPolled = true;
-    this.#known = response.tickets;
+    this.#known = new Set(response.tickets);
     const { work } = response;
-    this.#overdue = this.#overdue.filter((ticket) => this.#known.includes(ticket));
+    this.#overdue = this.#overdue.intersection(this.#known);
     for (const { ticket, runner } of work) {
-      if (runner === "") this.#overdue.push(`0.${String(BigInt(ticket.slice(2)) & ~NOTICE_BIT)}`);
+      if (runner === "") this.#overdue.add(`0.${String(BigInt(ticket.slice(2)) & ~NOTICE_BIT)}`);
     }
     if (work.length === 0) this.#drainedIndex = response.index;
     this.changed.notify();
@@ -508,12 +515,12 @@ export class Session {
 
   /** Returns whether the cluster still counts a delivery, and is not about to abort it. */
   counts({ ticket }: Delivery): boolean {
-    return !this.ended.aborted && this.#known.includes(ticket) && !this.#overdue.includes(ticket);
+    return !this.ended.aborted && this.#known.has(ticket) && !this.#overdue.has(ticket);
   }
 
   async #close(): Promise<void> {
     // The header must count the writes that the lapse has just abandoned.
-    await this.changed.until(() => !this.isWriting);
+    await this.awaitWrites();
     const timeoutMs = Math.min(this.transport.timeoutMs, this.#grant.ttlMs, CLOSE_MS);
     await this.#sendClose({ timeoutMs }).catch((error: unknown) => {
       if (!isFinal(error)) this.#keepClosing().catch(ignore);

@@ -325,7 +325,7 @@ export class Sessions {
     await this.startup.discard();
     await Promise.all(this.#unclosed().map(async (session) => {
       // Pending releases go first, because closing would apply their lock delays.
-      await session.changed.until(() => !session.isWriting, GRACE_MS);
+      await session.awaitWrites(GRACE_MS);
       await session.close();
     }));
   }

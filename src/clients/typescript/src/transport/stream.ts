@@ -10,6 +10,7 @@ import { fromJson, MOST_BYTES } from "../common/wire.js";
 
 /** A node says something at least every 10 s. */
 export const SILENCE_MS = 15_000;
+const LINE_FEED = 10;
 
 export interface Line {
   type: string;
@@ -62,15 +63,17 @@ export class Stream<L extends Line> {
   async #nextLine(signal?: Signal): Promise<Buffer> {
     const parts: Buffer[] = [];
     for (let size = 0; size <= MOST_BYTES; ) {
-      const end = this.#rest.indexOf("\n");
+      const end = this.#rest.indexOf(LINE_FEED);
       if (end >= 0) {
-        parts.push(this.#rest.subarray(0, end));
+        const last = this.#rest.subarray(0, end);
         this.#rest = this.#rest.subarray(end + 1);
-        return Buffer.concat(parts);
+        return size === 0 ? last : Buffer.concat([...parts, last]);
       }
       parts.push(this.#rest);
       size += this.#rest.length;
-      this.#rest = await this.#nextChunk(signal);
+      // A node sends each line as a chunk, and one that has arrived needs no timer.
+      const arrived = this.#response.destroyed ? null : this.#response.read() as Buffer | null;
+      this.#rest = arrived ?? await this.#nextChunk(signal);
     }
     throw new CoterieError("bad_answer", `${this.#address} sent a line of more than 64 MiB`);
   }
