@@ -69,7 +69,7 @@ with workspace() as folder:
     nodes = cluster(folder, names="a")
     http_port, api_port = free_ports(2)
     try:
-        nodes.start("a", "--http", f"127.0.0.1:{http_port}", "--api", f"127.0.0.1:{api_port}")
+        nodes.start("a", "--bootstrap", "single", "--http", f"127.0.0.1:{http_port}", "--api", f"127.0.0.1:{api_port}")
         nodes.all_ready("a")
         shown(nodes, http_port)
         changed(nodes)
