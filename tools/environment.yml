@@ -5,7 +5,7 @@ channels:
   - conda-forge
   - nodefaults
 dependencies:
-  - cxx-compiler=1.11 # g++ 14 for this machine's architecture
+  - gxx=16
   - binutils
   - patchelf
   - meson=1

@@ -35,16 +35,12 @@ TEXT
     --prefix "$1" --override-channels --channel conda-forge "${packages[@]}" && cp "$root/tools/environment.yml" "$1"
 }
 
-# Also sets conda-forge's compiler options, which include -O2 and hardening.
+# Also sets the options for hardening and for size that conda-forge builds its own packages with.
 activate_environment() { # PREFIX
-  local script
-  unset PREFIX # conda-forge's pkg-config would search there.
+  unset CXX PKG_CONFIG_PATH PREFIX # conda-forge's pkg-config would search the last two.
   CONDA_PREFIX=$(realpath "$1")
   export CONDA_PREFIX PATH=$CONDA_PREFIX/bin:$PATH
-  set +u # The scripts read unset variables.
-  # shellcheck disable=SC1090
-  for script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do source "$script"; done
-  set -u
+  export CXXFLAGS="-D_FORTIFY_SOURCE=2 -fno-plt -ffunction-sections" LDFLAGS=-Wl,--gc-sections
 }
 
 system_has_toolchain() { # OPTIONS OF meson setup...
