@@ -22,6 +22,12 @@ if have_libcoterie
     c_host = executable('example_c_host', 'c_host.c', dependencies: [coterie_dep, dependency('threads')], override_options: 'c_std=c11')
     in_a_new_home = 'home=$(mktemp -d) && "$0" "$home" | grep -x "welcome: ann" && rm -r "$home"'
     test('example_c_host', find_program('sh'), args: ['-c', in_a_new_home, c_host], suite: 'examples', timeout: 60)
+    test('example_c_crash_test', files('../../tests/guest/crash_example.py'),
+      args: executable('example_c_crash_test', 'c_crash_test.c', dependencies: [coterie_dep, dependency('threads')], override_options: 'c_std=gnu2x'),
+      env: {'PYTHONPATH': meson.project_source_root() / 'tests/integration'},
+      suite: 'examples',
+      timeout: 120,
+    )
     c_service = executable('example_c_service', 'c_service.c', dependencies: [coterie_dep, dependency('threads')], override_options: 'c_std=gnu11')
     if is_variable('coterie_command')
       test('example_c_service', files('../../tests/chaos/c_service.py'), args: c_service, suite: 'chaos',
