@@ -108,16 +108,23 @@ if have_libcoterie
       depend_files: scripts / 'bound_later.py',
     )
   endif
+  # It stays in the process when a plugin that embeds it is unloaded: its libraries' threads and exit calls may be there yet.
+  link_args = ['-Wl,--version-script=' + meson.current_source_dir() / 'exports.map', '-Wl,-z,nodelete']
+  library_options = {'gnu_symbol_visibility': 'hidden', 'override_options': 'unity=off', 'link_depends': link_depends}
   libcoterie = shared_library('coterie', bound_later, aligned_alloc_source,
     link_whole: whole,
-    gnu_symbol_visibility: 'hidden',
-    override_options: 'unity=off',
-    # It stays in the process when a plugin that embeds it is unloaded: its libraries' threads and exit calls may be there yet.
-    link_args: ['-Wl,--version-script=' + meson.current_source_dir() / 'exports.map', '-Wl,-z,nodelete'] + own_libraries,
-    link_depends: link_depends,
+    link_args: link_args + own_libraries,
     version: meson.project_version(),
     soversion: soversion,
     install: true,
+    kwargs: library_options,
+  )
+  # The tarball's library is made from this one, and gets private copies of all its dependencies (tools/packaging/tarball_library.py).
+  unisolated_library = shared_library('coterie_unisolated', aligned_alloc_source,
+    link_whole: layer_libraries,
+    link_args: link_args,
+    build_by_default: build_tools,
+    kwargs: library_options,
   )
   coterie_dep = declare_dependency(link_with: libcoterie, include_directories: public_include, compile_args: abi_arguments)
   meson.override_dependency('coterie', coterie_dep)

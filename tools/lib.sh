@@ -47,7 +47,7 @@ command -v javac >/dev/null || jar_packages+=(default-jdk-headless)
 more_test_packages=("${wheel_packages[@]}" "${jar_packages[@]}" buildah checkstyle chromium cmake fish
   libfelix-framework-java libh2-java python3-kubernetes python3-yaml zsh libmimalloc-dev libgoogle-perftools-dev mkdocs doxygen
   python3-gevent python3-freezegun python3-gunicorn python3-django python3-pytest python3-venv python3-fastapi python3-uvicorn
-  python3-httpx python3-sentry-sdk sudo supervisor golang-go)
+  python3-httpx python3-sentry-sdk sudo supervisor golang-go patchelf)
 fuzz_packages=(clang libclang-rt-dev)
 tidy_packages=(clang-tidy libclang-dev llvm-dev)
 

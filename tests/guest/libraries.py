@@ -19,10 +19,10 @@ from ports import free_ports
 
 CXX = shlex.split(os.environ["CXX"])
 LIBRARIES = [f"-l{name}" for name in "rocksdb capnp kj prometheus-cpp-core ssl crypto gflags snappy lz4 zstd z bz2".split()]
-COPY = re.compile(r"lib(coterdb|capnc|kc|prometheuc)\b")
+COPY = re.compile(r"lib(coterdb|capnc|kc|prometheuc|coterie-)\b")
 APPLICATION = re.compile(r"(host|own|lib(rocksdb|capnp|kj|prometheus|gflags))\b")
 # The whole process has one C and C++ runtime. The compression libraries have no global state.
-SHARED = re.compile(r"std(err|out)|__libc_|_Z(T[ISTV])?N?K?(S[tsaiod]|10__cxxabiv1)|(LZ4|ZSTD|ZDICT|BZ2)_|_ZN6snappy|(de|in)flate")
+SHARED = re.compile(r"std(in|out|err)|__libc_|_Z(T[ISTV])?N?K?(S[tsaiod]|10__cxxabiv1)|(LZ4|ZSTD|ZDICT|BZ2)_|_ZN6snappy|(de|in)flate")
 
 
 def archive_of(option):

@@ -25,24 +25,27 @@ if have_libcoterie
     timeout: 300,
   )
   # An application with the real libraries. Its parts are compiled once, and libraries.py links them in several ways.
-  parts = []
+  libraries_parts = []
   can_link = isolated and get_option('b_sanitize') == 'none'
   foreach header : ['gflags/gflags.h', 'snappy.h', 'lz4.h', 'zstd.h', 'zlib.h', 'bzlib.h']
     can_link = can_link and cpp.has_header(header)
   endforeach
   if can_link
     foreach part : ['main', 'node', 'own', 'flags']
-      parts += static_library('libraries_' + part, 'libraries' / part + '.cpp', include_directories: public_include,
+      libraries_parts += static_library('libraries_' + part, 'libraries' / part + '.cpp', include_directories: public_include,
         dependencies: capnp_deps, override_options: 'optimization=0', pic: true)
     endforeach
   endif
-  test('guest_libraries', files('libraries.py'),
-    args: [libcoterie, parts],
-    env: {
-      'CXX': ' '.join(cpp.cmd_array()),
-      'COTERIE': '',
-      'PYTHONPATH': meson.project_source_root() / 'tests/integration',
-    },
+  libraries_environment = {
+    'CXX': ' '.join(cpp.cmd_array()),
+    'COTERIE': '',
+    'PYTHONPATH': meson.project_source_root() / 'tests/integration',
+  }
+  test('guest_libraries', files('libraries.py'), args: [libcoterie, libraries_parts], env: libraries_environment, suite: 'contract',
+    timeout: 300)
+  test('guest_shipping', files('shipping.py'),
+    args: unisolated_library,
+    env: libraries_environment + {'SANITIZER': get_option('b_sanitize'), 'GOCACHE': meson.current_build_dir() / 'go-cache'},
     suite: 'contract',
     timeout: 300,
   )

@@ -121,8 +121,9 @@ if scripts.length() > 0 and is_variable('coterie_command')
   if is_variable('pages')
     test('integration_installed', files('installed.py'), suite: 'integration', env: {'COTERIE': coterie_command.full_path()},
       depends: [coterie_command, coterie_bench, libcoterie, pages], timeout: 600, priority: 1)
-    test('long_packages', files('packages.py'), suite: 'long', env: {'COTERIE': coterie_command.full_path()},
-      depends: [coterie_command, coterie_bench, libcoterie, pages], timeout: 7200)
+    test('long_packages', files('packages.py'), suite: 'long',
+      env: libraries_environment + {'COTERIE': coterie_command.full_path()},
+      depends: [coterie_command, coterie_bench, libcoterie, unisolated_library, pages, libraries_parts], timeout: 7200)
   endif
 endif
 

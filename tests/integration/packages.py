@@ -4,7 +4,7 @@
 package_users has the programs that run there. installed.py tests the Debian packages, and program_packages.py the details of the wrappers.
 With micromamba, it compiles the build for glibc 2.28, and also runs it in a root that has only that glibc.
 
-usage: COTERIE=build/tools/coterie/coterie packages.py [DIRECTORY]
+usage: CXX=c++ PYTHONPATH=tests/integration COTERIE=build/tools/coterie/coterie packages.py [DIRECTORY]
 With DIRECTORY, it tests the packages there instead of running tools/package. They must have been built with --url.
 """
 
@@ -19,10 +19,12 @@ import tarfile
 import zipfile
 from xml.etree import ElementTree
 
-from installed import DEBIAN_BUILD, SOURCE, clean_root, must, run
+from installed import BUILD, DEBIAN_BUILD, SOURCE, clean_root, must, run
 from nodes import COTERIE, check, finish, same, skip, workspace
 
 sys.path.append(str(SOURCE / "tests/clients"))
+sys.path.append(str(SOURCE / "tests/guest"))
+import shipping  # noqa: E402
 from client_builds import missing_node  # noqa: E402
 
 PROGRAMS = pathlib.Path(__file__).resolve().with_name("package_users")
@@ -120,6 +122,12 @@ def check_tarball(folder, packages):
     same("it lists its libraries", [name for name in ("asio", "rocksdb", "ssl", "libstdc") if name not in bundled], [])
     licences = [f"licenses/{name}" for name in (*re.findall(r"^[^:\s]+", bundled, re.M), "common-licenses/GPL-3")]
     check_contains(packages / f"{CLI}.tar.gz", "man1/coterie.1", "completions/coterie", "libexec/coterie/coterie-bench", *licences)
+    tree = folder / "tree"
+    tree.symlink_to(root.home / "moved here")  # libraries.py cannot parse a path with a space in the loader's log.
+    shipping.check_names(tree)
+    archives = [path for part in ("main", "node", "own", "flags") for path in BUILD.glob(f"tests/guest/liblibraries_{part}.a")]
+    status, out = run(SOURCE / "tests/guest/libraries.py", tree / "lib/libcoterie.so", *archives, seconds=600)
+    check("its library is isolated from those of an application", status == 0 and "skipped" not in out, out)
     if PORTABLE:
         check_old_glibc(folder, root)
     else:
@@ -127,8 +135,8 @@ def check_tarball(folder, packages):
 
 
 def check_old_glibc(folder: pathlib.Path, root: machine) -> None:
-    """Runs the program in a root whose only other code is the loader and libraries of glibc 2.28."""
-    must("micromamba", "create", "--yes", "--prefix", folder / "glibc", "--channel", "conda-forge", "sysroot_linux-64=2.28", seconds=900)
+    """Runs the CLI and programs that ship the library in a root whose only other code is the loader and libraries of glibc 2.28."""
+    must("micromamba", "create", "--yes", "--prefix", folder / "glibc", "--channel", "conda-forge", "sysroot_linux-64=2.28", "gcc=16", seconds=900)
     old = root.path / "old"
     shutil.copytree(next(folder.glob("glibc/*/sysroot/lib64")), old / "lib64", symlinks=True, ignore=shutil.ignore_patterns("*.a", "locale", "gconv"))
     shutil.copytree(root.home / "moved here", old / "opt")
@@ -140,9 +148,15 @@ def check_old_glibc(folder: pathlib.Path, root: machine) -> None:
     script = "mount --rbind /dev /old/dev; mount -t proc proc /old/proc; chroot /old /lib64/libc.so.6; PATH=/old:$PATH; cd /; . /home/user/cli.sh"
     status, out = run("unshare", "--pid", "--kill-child", "--mount-proc", *root.command("bash", "-ec", script), env=ENVIRONMENT, seconds=600)
     check("it runs a node on glibc 2.28", status == 0 and "release version 2.28" in out and "\nhello" in out, out)
-    paths = re.findall(rb'[\w/.-]*/(?:cert\.pem|certs)(?=\0)|OPENSSLDIR: "[^"]*"', (old / "opt/lib/coterie/libcrypto.so.3").read_bytes())
-    same("its OpenSSL uses the system's CAs, and no path of the build", set(paths),
-         {b"/etc/pki/tls/cert.pem", b"/etc/ssl/certs", b'OPENSSLDIR: "/etc/coterie/ssl"'})
+    for library in (old / "opt/lib/coterie/libcrypto.so.3", next(old.glob("opt/lib/coterie-*/libcoterie-crypto.so.3"))):
+        paths = re.findall(rb'[\w/.-]*/(?:cert\.pem|certs)(?=\0)|OPENSSLDIR: "[^"]*"', library.read_bytes())
+        same(f"{library.name} uses the system's CAs, and no path of the build", set(paths),
+             {b"/etc/pki/tls/cert.pem", b"/etc/ssl/certs", b'OPENSSLDIR: "/etc/coterie/ssl"'})
+    # This compiler links the programs with glibc 2.28.
+    environment = {**os.environ, "PATH": f"{folder}/glibc/bin:{os.environ['PATH']}", "GOCACHE": str(folder / "go-cache")}
+    shipping.check_programs(root.home / "moved here", folder / "shipping", old, ["C", "Go"], environment)
+    shutil.copy(old / "opt/lib/coterie/libgcc_s.so.1", old / "lib64")  # Every Rust program needs it.
+    shipping.check_programs(root.home / "moved here", folder / "shipping-rust", old, ["Rust"], environment)
 
 
 def check_publishable(folder: pathlib.Path, packages: pathlib.Path) -> None:

@@ -25,6 +25,7 @@ from client_builds import missing_node  # noqa: E402
 JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
 PYTHON = "/usr/bin/python3"
 LIBRARY_SIZE = 4 << 20
+C_LIBRARY = ("include/coterie/coterie.h", "lib/libcoterie.so.1", "lib/coterie-1/libcoterie-z.so.1", "lib/pkgconfig/coterie.pc")
 # With the argument `exec`, the packaged program becomes any other command.
 PROGRAM = f'#!/bin/sh\n[ "$1" != exec ] || {{ shift; exec "$@"; }}\nexec {shlex.quote(os.path.abspath(COTERIE))} "$@"\n'
 PRINT_SIGNALS = """
@@ -40,8 +41,9 @@ while True:
 
 def wrap(language: str, folder: Path, version: str = "1.2.3") -> None:
     tree = folder / f"coterie-{version}-linux-{os.uname().machine}"
-    for name, text in {"bin/coterie": PROGRAM, "lib/coterie/library.so": "x" * LIBRARY_SIZE, "share/doc/coterie/LICENSE": "text"}.items():
-        (tree / name).parent.mkdir(parents=True)
+    files = {"bin/coterie": PROGRAM, "lib/coterie/library.so": "x" * LIBRARY_SIZE, "share/doc/coterie/LICENSE": "text"}
+    for name, text in (files | dict.fromkeys(C_LIBRARY, "")).items():
+        (tree / name).parent.mkdir(parents=True, exist_ok=True)
         (tree / name).write_text(text)
     (tree / "bin/coterie").chmod(0o755)
     must("tar", "-czf", f"{tree}.tar.gz", "-C", folder, tree.name)
@@ -73,6 +75,7 @@ def check_python(folder: Path) -> None:
     wrap("python", folder)
     site = folder / "site"
     must(PYTHON, "-m", "pip", "install", "--no-index", "--target", site, *folder.glob("*.whl"))
+    same("the package omits the C library", [name for name in C_LIBRARY if (site / "coterie_bin" / name).exists()], [])
     check_command("the wheel's command", ["env", f"PYTHONPATH={site}", str(site / "bin/coterie")])
 
     def lookup(*path: Path, **variables: str) -> str:

@@ -10,5 +10,5 @@ if is_variable('coterie_command') and meson.can_run_host_binaries()
     install_dir: [shares / 'bash-completion/completions', shares / 'zsh/site-functions', shares / 'fish/vendor_completions.d',
       manual / 'man1', manual / 'man5', false],
   )
-  alias_target('installed', coterie_command, coterie_bench, libcoterie, pages)
+  alias_target('installed', coterie_command, coterie_bench, libcoterie, unisolated_library, pages)
 endif
