@@ -7,7 +7,7 @@ they use the single Redis. Each round starts new servers and rotates the order o
 
 --like-for-like measures Node.js with 1 and 64 calls in flight. It compares one node (coterie-single) with one Redis, and
 three nodes with the replicated Redis and with a follower of three etcd servers. For bullmq-replicated, the driver waits
-for the replicas after each add. The case `hit` reads from the near cache of the Keyv store; compare it with a Redis get.
+for the replicas after each add.
 
 --managed compares a managed node with one Redis, and clients reach both through Unix sockets. Each language
 makes one call at a time, and blocking Python also calls from 16 threads. Add --baseline to include a release in the run.
@@ -38,7 +38,7 @@ from nodes import workspace  # noqa: E402 (servers has put it on the path)
 
 DRIVER_TIMEOUT = 600
 CALLS, QUEUES = ["get", "put", "lock"], ["add", "work"]
-CASES = [*CALLS, *QUEUES, "hit"]
+CASES = CALLS + QUEUES
 
 
 class System(NamedTuple):
@@ -61,7 +61,7 @@ SYSTEMS = {
     "bullmq": System("bullmq", "redis", {"node": QUEUES}),
     "rq": System("rq", "redis", {"python": QUEUES}, scale=0.25),
     "celery": System("celery", "redis", {"python": QUEUES}, scale=0.5),
-    "coterie-single": System("coterie", "coterie-single", {"node": [*CALLS, "add", "hit"]}),
+    "coterie-single": System("coterie", "coterie-single", {"node": [*CALLS, "add"]}),
     "bullmq-replicated": System("bullmq", "redis-replicated", {"node": ["add"]}, replicas=2, scale=0.5),
     "etcd": System("etcd", "etcd", {"node": ["get", "put"]}, scale=0.15),
 }
@@ -74,8 +74,7 @@ COUNTS = {
     "node": {("get", 1): 5000, ("put", 1): 1000, ("lock", 1): 500, ("add", 64): 10_000, ("work", 64): 10_000},
     "java": {("get", 1): 15_000, ("put", 1): 3000, ("lock", 1): 1500, ("add", 64): 20_000, ("work", 64): 20_000},
 }
-LIKE_FOR_LIKE_COUNTS = {("get", 1): 8000, ("get", 64): 60_000, ("put", 1): 2000, ("put", 64): 24_000, ("lock", 1): 1000, ("add", 1): 800, ("add", 64): 10_000,
-                        ("hit", 1): 300_000}
+LIKE_FOR_LIKE_COUNTS = {("get", 1): 8000, ("get", 64): 60_000, ("put", 1): 2000, ("put", 64): 24_000, ("lock", 1): 1000, ("add", 1): 800, ("add", 64): 10_000}
 LONE_COUNTS = {("get", 1): 8000, ("put", 1): 1000, ("lock", 1): 500}
 THREADED_COUNTS = {("get", 16): 8000, ("put", 16): 4000, ("lock", 16): 2000}
 

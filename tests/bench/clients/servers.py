@@ -1,7 +1,6 @@
 """Starts the servers of the client benchmark on loopback, and reads their CPU time."""
 
 import contextlib
-import ctypes
 import dataclasses
 import json
 import os
@@ -9,13 +8,13 @@ import pathlib
 import socket
 import subprocess
 import sys
-import time
 import urllib.request
 from collections.abc import Callable, Iterator
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
 os.environ.setdefault("COTERIE", "coterie")
 
+from cpu_clock import cpu_seconds  # noqa: E402
 from managed_apps import Application  # noqa: E402
 from nodes import cluster, eventually  # noqa: E402
 from ports import free_ports  # noqa: E402
@@ -28,13 +27,7 @@ class Server:
     token: str = ""
 
     def cpu_seconds(self) -> float:
-        """Returns the CPU time of all processes. Their CPU clocks are more precise than /proc."""
-        clock, total = ctypes.c_int(), 0.0
-        for pid in self.pids:
-            if ctypes.CDLL(None).clock_getcpuclockid(pid, ctypes.byref(clock)):
-                raise RuntimeError(f"server process {pid} has exited")
-            total += time.clock_gettime(clock.value)
-        return total
+        return sum(map(cpu_seconds, self.pids))
 
 
 @contextlib.contextmanager

@@ -94,12 +94,6 @@ async function openCoterie() {
   const cases = {
     get: () => measureCalls(async () => assert.equal((await values.get(NAME)).text, VALUE)),
     put: () => measureCalls(async (key) => assert((await values.put(key, VALUE)) > revision)),
-    async hit() {
-      const { KeyvCoterie } = await import(`${CLIENT}/keyv.js`);
-      const store = new KeyvCoterie({ cluster, nearCache: { maxAgeMs: 3_600_000 } });
-      await store.set(NAME, VALUE);
-      return measureCalls(async () => assert.equal(await store.get(NAME), VALUE));
-    },
     lock: () => measureCalls(async (key) => (await cluster.lock(key)).release()),
     add: () => measureAdds(() => queue.add(VALUE)),
     work: () => measureWork({
