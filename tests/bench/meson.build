@@ -36,6 +36,7 @@ if is_variable('coterie_dep')
 endif
 
 subdir('peers')
+subdir('features')
 
 # What a leader sends to thousands of members, most of which are simulated.
 benchmark('leader_scale', executable('leader_scale', 'leader_scale.cpp',
