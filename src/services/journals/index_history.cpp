@@ -36,8 +36,12 @@ std::uint64_t index_history::first_valid_position() const {
 void index_history::admit(const admitted_call& c, const wire::read_journal& r, std::function<void()> read) {
   feeds_index_ = true;
   chore();
-  const auto patience = r.after == wire::from_now ? std::min(c.timeout / 2, proposal_timeout) : duration::zero();
-  const auto is_ready = [this, until = k_.ctx.now.steady + patience](bool&) -> result<void> {
+  const bool is_rebuild = r.after == wire::from_now;
+  const auto patience = is_rebuild ? std::min(c.timeout / 2, proposal_timeout) : duration::zero();
+  const auto is_ready = [this, is_rebuild, until = k_.ctx.now.steady + patience](bool&) -> result<void> {
+    // A position from the empty replica of a new member would make the feed replay the journal after its rebuild.
+    if (is_rebuild && k_.replica->machine().member(k_.ctx.self) == nullptr)
+      return fail(errc::unavailable, "this node has not received the cluster's data yet: see coterie status");
     if (!lacks_range()) return {};
     const auto now = k_.ctx.now.steady;
     if (!has_moved_ && (now >= until || !outbox::quorum_contact(&*k_.replica, now))) return {};

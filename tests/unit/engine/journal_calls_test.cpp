@@ -317,6 +317,16 @@ TEST_CASE("an index is rebuilt once if its journal was removed to make room") {
   REQUIRE(!next_page(next_page(wire::from_now).next).gap);
 }
 
+TEST_CASE("a new node's index is rebuilt at a position after the entries from before it joined") {
+  journal_world w;
+  const auto last = w.append();
+  const auto joiner = w.add("b");
+  const auto rebuild =
+      w.call(joiner, wire::read_journal{.journal = "orders", .after = wire::from_now, .for_index = true}, 60s);
+  REQUIRE(w.run_until([&] { return !w.answers(rebuild).list.empty(); }));
+  CHECK(expect<wire::entries>(w.answers(rebuild).list.front()).next >= last);
+}
+
 TEST_CASE("a cursor beyond the journal's end says that the cluster was restored, and goes back") {
   journal_world w(2);
   const auto bad = engine::cursor_value({1'000, 900});

@@ -63,7 +63,7 @@ int tell(const common& c, const backup_options& o, const new_home& first, const 
   if (!r.warning.empty()) print_text(fmt::format("{} {}\n", paint(colour::yellow, "warning:"), r.warning));
   print_text(
       fmt::format("{0} holds the first node of a new cluster {1} ({2}), with the state after entry {3}\n"
-                  "for a managed node, start the application with {4}\n"
+                  "for an embedded or managed node, start the application with {4}\n"
                   "for a standalone node, start it with: coterie run {5}\n"
                   "then start the other nodes with empty data directories, and with {6} among their seeds\n",
                   first.local_home.string(), r.cluster, r.cluster_id, r.index,
