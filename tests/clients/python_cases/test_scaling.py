@@ -129,7 +129,7 @@ def test_threads_that_share_a_watch_receive_each_item_once(node: MockNode) -> No
 @pytest.mark.parametrize("cancels_first", [True, False])
 async def test_a_cancelled_competitor_passes_its_wake_up_on(cancels_first: bool) -> None:
     bell, items = waiting.Bell(), []
-    first, second = (asyncio.create_task(bell.until(lambda: items, competes=True)) for _ in "12")
+    first, second = (asyncio.create_task(bell.compete(lambda: items)) for _ in "12")
     await asyncio.sleep(0)
     items.append(1)
     for step in (first.cancel, bell.ring) if cancels_first else (bell.ring, first.cancel):
@@ -139,12 +139,23 @@ async def test_a_cancelled_competitor_passes_its_wake_up_on(cancels_first: bool)
 
 async def test_a_competitor_that_has_timed_out_takes_no_wake_up() -> None:
     bell, items = waiting.Bell(), []
-    first, second = (asyncio.create_task(bell.until(lambda: items, timeout, competes=True))
+    first, second = (asyncio.create_task(bell.compete(lambda: items, timeout))
                      for timeout in (0.001, None))
     assert not await first
     items.append(1)
     bell.ring()
     assert await asyncio.wait_for(second, PATIENCE)
+
+
+async def test_idle_readers_are_served_in_order(nodes: LiveCluster, name: str) -> None:
+    async with nodes.connect_async() as cluster:
+        journal = cluster.journal(name)
+        async with journal.follow() as watch:
+            readers = [asyncio.create_task(watch.take()) for _ in range(5)]
+            for number, reader in enumerate(readers):
+                await journal.append(str(number))
+                done, _ = await asyncio.wait(readers[number:], return_when=asyncio.FIRST_COMPLETED)
+                assert done == {reader}
 
 
 @contextlib.contextmanager

@@ -21,26 +21,33 @@ class Bell:
 
     def __init__(self) -> None:
         self._waiters: dict[asyncio.Future[None], None] = {}
-        self._competitors: OrderedDict[asyncio.Future[None], None] = OrderedDict()
+        self._competitors: OrderedDict[Bell, None] = OrderedDict()
 
     def ring(self) -> None:
         for waiter in self._waiters:
             _wake(waiter)
         self._waiters.clear()
-        self._wake_competitor()
+        self._wake_first_competitor()
 
-    def _wake_competitor(self) -> None:
+    def _wake_first_competitor(self) -> None:
         if self._competitors:
-            _wake(self._competitors.popitem(last=False)[0])
+            next(iter(self._competitors)).ring()
 
-    async def until(self, condition: Callable[[], object], timeout: float | None = None, *,
-                    competes: bool = False) -> bool:
-        """Waits until the condition holds, and returns False if the timeout expires first.
+    async def compete(self, condition: Callable[[], object], timeout: float | None = None) -> bool:
+        """Like `until`, for waiters that all have the same condition.
 
-        All waiters that compete must have the same condition. A ring wakes only one of them. That
-        one wakes the next while the condition holds, even if it has been cancelled.
+        A ring wakes only the one that has waited longest. It wakes the next when it leaves.
         """
-        waiters = self._competitors if competes else self._waiters
+        own = Bell()
+        self._competitors[own] = None
+        try:
+            return await own.until(condition, timeout)
+        finally:
+            del self._competitors[own]
+            self._wake_first_competitor()
+
+    async def until(self, condition: Callable[[], object], timeout: float | None = None) -> bool:
+        """Waits until the condition holds, and returns False if the timeout expires first."""
         end = None if timeout is None or timeout == math.inf else monotonic() + timeout
         while not condition():
             left = None if end is None else end - monotonic()
@@ -49,15 +56,13 @@ class Bell:
             loop = asyncio.get_running_loop()
             waiter = loop.create_future()
             timer = None if left is None else loop.call_later(left, _wake, waiter)
-            waiters[waiter] = None
+            self._waiters[waiter] = None
             try:
                 await waiter
             finally:
-                waiters.pop(waiter, None)
+                self._waiters.pop(waiter, None)
                 if timer:
                     timer.cancel()
-                if competes and condition():
-                    self._wake_competitor()
         return True
 
 

@@ -106,8 +106,8 @@ class Feed(Generic[T]):
         if not self._has_begun:
             await self.open()
         end = math.inf if timeout is None else monotonic() + timeout
-        while await self._bell.until(lambda: self._items and self._may_take() or self._is_over(),
-                                     end - monotonic(), competes=True):
+        while await self._bell.compete(lambda: self._items and self._may_take() or self._is_over(),
+                                       end - monotonic()):
             if self._is_closed or self._failure and not self._items:
                 raise self._end_error("the watch or worker is closed")
             self._bell.ring()
