@@ -78,6 +78,16 @@ await test("an unused cache frees its expired entries, also after it was empty",
   }
 });
 
+await test("a write frees expired entries before it evicts another", () => {
+  const store = storeOf({ maxEntries: 2, expireAfterWriteMs: 1e6 });
+  store.set("expiring", 0, []);
+  store.set("live", 1, []);
+  store.get("expiring").writtenAt = -Infinity;
+  store.set("new", 2, []);
+  assert.deepEqual([store.size, store.get("live")?.value], [2, 1]);
+  store.clear();
+});
+
 await test("large binary content is decoded only if its text is read", async (use) => {
   const bytes = Buffer.alloc(1_000, 0xff);
   const item = { key: "k", revision: 1, value_hex: bytes.toString("hex") };

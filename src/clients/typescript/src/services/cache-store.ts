@@ -2,7 +2,7 @@
 import { Link, List } from "../common/list.js";
 import { later, now } from "../common/waiting.js";
 
-/** Expired values are freed in sweeps that are at least this far apart. */
+/** Without writes, expired values are freed in sweeps that are at least this far apart. */
 const SWEEP_MS = 100;
 const NO_TAGS: readonly string[] = [];
 
@@ -20,6 +20,8 @@ export class Entry<V> extends Link<string> {
   usedAt = now();
   /** When the value was written, or its latest refresh began. */
   refreshedAt: number;
+  /** Its link in the order of writes, if entries expire after a write. */
+  written: Link<string> | undefined = undefined;
 
   constructor(key: string, value: V, tags: readonly string[], writtenAt: number) {
     super(key);
@@ -54,11 +56,10 @@ class TagIndex {
 
 export class CacheStore<V> {
   readonly #limits: Limits;
-  /**
-   * Both have the same keys, oldest first. The next to expire is first in one of them. Only a sweep
-   * may iterate over the map, because V8 first walks past the slots of all deleted entries.
-   */
-  readonly #byWrite = new Map<string, Entry<V>>();
+  /** Do not iterate over the map, because V8 first walks past the slots of all deleted entries. */
+  readonly #entries = new Map<string, Entry<V>>();
+  /** Both lists have the oldest key first. The next to expire is first in one of them. */
+  #byWrite = new List<string>();
   #byUse = new List<string>();
   #byTag = new TagIndex();
   #timer: NodeJS.Timeout | undefined;
@@ -68,11 +69,11 @@ export class CacheStore<V> {
   }
 
   get size(): number {
-    return this.#byWrite.size;
+    return this.#entries.size;
   }
 
   get(key: string): Entry<V> | undefined {
-    const [entry, time] = [this.#byWrite.get(key), now()];
+    const [entry, time] = [this.#entries.get(key), now()];
     if (!entry || this.#expiryOf(entry) <= time) return undefined;
     entry.usedAt = time;
     this.#byUse.moveToEnd(entry);
@@ -83,18 +84,20 @@ export class CacheStore<V> {
   set(key: string, value: V, tags: readonly string[], writtenAt = now()): void {
     const entry = new Entry(key, value, tags, writtenAt);
     this.delete(key);
-    this.#byWrite.set(key, entry);
+    this.#entries.set(key, entry);
     this.#byUse.moveToEnd(entry);
+    if (this.#limits.expireAfterWriteMs < Infinity) entry.written = this.#byWrite.push(key);
     for (const tag of entry.tags) this.#byTag.add(tag, key);
+    this.#sweep(entry.usedAt);
     if (this.size > this.#limits.maxEntries) this.delete(this.#byUse.first ?? key);
-    if (!this.#timer) this.#sweepAt(this.#expiryOf(entry));
   }
 
   delete(key: string): void {
-    const entry = this.#byWrite.get(key);
+    const entry = this.#entries.get(key);
     if (!entry) return;
-    this.#byWrite.delete(key);
+    this.#entries.delete(key);
     entry.remove();
+    entry.written?.remove();
     for (const tag of entry.tags) this.#byTag.delete(tag, key);
   }
 
@@ -103,7 +106,8 @@ export class CacheStore<V> {
   }
 
   clear(): void {
-    this.#byWrite.clear();
+    this.#entries.clear();
+    this.#byWrite = new List();
     this.#byUse = new List();
     this.#byTag = new TagIndex();
     clearTimeout(this.#timer);
@@ -115,22 +119,21 @@ export class CacheStore<V> {
     return Math.min(writtenAt + expireAfterWriteMs, usedAt + expireAfterAccessMs);
   }
 
-  #sweepAt(time: number): void {
-    if (time === Infinity) return;
-    this.#timer = later(Math.max(time - now(), SWEEP_MS), () => {
+  #sweep(time: number): void {
+    const next =
+      Math.min(this.#deleteExpired(this.#byWrite, time), this.#deleteExpired(this.#byUse, time));
+    if (next === Infinity) return;
+    this.#timer ??= later(Math.max(next - time, SWEEP_MS), () => {
       this.#timer = undefined;
-      const written = this.#byWrite.keys();
-      this.#sweepAt(Math.min(
-        this.#deleteExpired(() => written.next().value),
-        this.#deleteExpired(() => this.#byUse.first)));
+      this.#sweep(now());
     }).unref();
   }
 
-  /** Deletes the entries of successive keys until one has not expired, and returns its expiry. */
-  #deleteExpired(nextKey: () => string | undefined): number {
-    for (let key; (key = nextKey()) !== undefined; ) {
-      const expiry = this.#expiryOf(this.#byWrite.get(key) as Entry<V>);
-      if (expiry > now()) return expiry;
+  /** Deletes the first entries of a list until one has not expired, and returns its expiry. */
+  #deleteExpired(keys: List<string>, time: number): number {
+    for (let key; (key = keys.first) !== undefined; ) {
+      const expiry = this.#expiryOf(this.#entries.get(key) as Entry<V>);
+      if (expiry > time) return expiry;
       this.delete(key);
     }
     return Infinity;
