@@ -10,7 +10,7 @@ from pytest import raises
 
 import coterie
 from coterie._core.services import adds
-from mock_node import VALID, MockNode
+from mock_node import VALID
 from support import PATIENCE, beside
 from waiting import eventually
 
@@ -42,16 +42,6 @@ def test_options_have_the_same_value_alone_and_in_a_batch(node):
     assert node.next("POST queue-batches").json["entries"][0] == {
         "message": "a", "type": alone.query["type"], "group": alone.query["group"],
         "key": alone.key, "priority": 0}
-
-
-def test_a_large_binary_message_travels_alone_as_plain_bytes(node: MockNode) -> None:
-    large = b"\xff" * (adds.MAX_COMBINED_BINARY + 1)
-    calls = start(node, "a", large[1:], large, large, "b")
-    batch = node.next("POST queue-batches").respond(committed=1, ids=[1, 2])
-    assert len(batch.json["entries"]) == 2
-    for id, body in enumerate((large, large, b"b"), 3):
-        assert node.next("POST queues").respond(committed=id, ids=[id]).body == body
-    assert [call.result(PATIENCE) for call in calls] == [1, 2, 3, 4, 5]
 
 
 def test_a_start_time_is_converted_to_utc(node):

@@ -66,20 +66,37 @@ def options(node):
     "binary": ({"hex": "ff" * 2000}, b"\xff" * 2000, "true"), "text": ({"message": "ä" * 2000}, "ä".encode() * 2000, None)})
 def plain_body(node, case):
     node.on(ADD, when(lambda add: add.handle == "h1", hold, ok(ids=[7])))
-    [call] = start(node.connect(asynchronous=True), {**case[0], "group": "ä b", "delay": 1, "traceparent": TRACE})
+    [call] = start(node.connect(asynchronous=True), {**case[0], "group": "ä b", "delay": 1})
     first = node.wait(ADD)
     node.end_session("h1")
     equal(call.outcome(), 7)
     for add, is_automatic in (first, True), (node.seen(ADD, handle="h2")[0], False):
-        equal((add.body, add.binary, add.group, add.delay_ms, add.headers["traceparent"]), (*case[1:], "ä b", "1000", TRACE))
+        equal((add.body, add.binary, add.group, add.delay_ms), (*case[1:], "ä b", "1000"))
         equal((add.idempotency_key, "automatic" in add.sequence), (first.idempotency_key, is_automatic))
 
 
-@rule("Combine adds", "Large binary messages are not combined")
+@rule("Combine adds", "Binary messages that no batch can hold travel as plain bytes")
 def large_binary(node):
-    _, calls = combine(node, [{"hex": "ff" * 150_000}] * 3, ok(ids=[7]))
-    equal(outcomes(calls), [7] * 3)
-    equal({len(add.body) for add in node.seen(ADD, lambda add: add.number > 1)}, {150_000})
+    _, calls = combine(node, [{"hex": "ff" * 510_000}] * 2, ok(ids=[7]))
+    equal(outcomes(calls), [7] * 2)
+    equal({len(add.body) for add in node.seen(ADD, lambda add: add.number > 1)}, {510_000})
+
+
+@rule("Combine adds", "Large binary messages share a commit if they fit into a batch", unsupported=("Java",))
+def combined_binary(node):
+    """Java's limit for a batch counts hexadecimal digits, so it cannot hold these messages."""
+    _, calls = combine(node, [{"hex": "ff" * 80_000}] * 3, ok(ids=[7, 8, 9]))
+    equal(outcomes(calls), [7, 8, 9])
+
+
+@rule("Combine adds", "The traceparent of a large message stays in JSON", unsupported=("Python", "TypeScript"))
+def large_traced(node):
+    """The other clients use the header for every add that travels alone."""
+    node.on(ADD, ok(ids=[7]))
+    entry = {"message": "m" * 2000, "traceparent": TRACE}
+    equal(outcomes(start(node.connect(asynchronous=True), entry)), [7])
+    sent = node.wait(ADD)
+    equal((entries_of(sent), sent.headers.get("traceparent")), ([entry], None))
 
 
 @rule("Combine adds", "A request with a caller's own key is not automatic")

@@ -134,8 +134,8 @@ def large_messages(bed: Testbed) -> None:
     options = {"type": "ä+ b&c=%41", "group": "g/..", "attempts": 7}
     for client, name in both_modes(bed, "large"):
         for key in ('"ä" k', " k", "k "):
-            entry = client.add(name=name, hex=data, key=key, traceparent=TRACE, not_before="2020-01-01T00:00:00Z", **options)
-            expected = {"message": data, "binary": True, "key": key, "traceparent": TRACE, **options}
+            entry = client.add(name=name, hex=data, key=key, not_before="2020-01-01T00:00:00Z", **options)
+            expected = {"message": data, "binary": True, "key": key, **options}
             equal(pick(bed.http("a", "GET", f"entry/{name}", id=str(entry)), *expected), list(expected.values()))
             for message in ("short", "long" * 1000):
                 equal(client.add_if_absent(name=name, message=message, key=key), [entry, True])

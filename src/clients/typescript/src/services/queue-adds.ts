@@ -19,8 +19,6 @@ import type { AddedEntry } from "./queue-types.js";
 const MAX_BATCH = 1_000;
 /** The cluster forgets generated keys early only if their request has no other keys. */
 const MAX_MIXED_BATCH = 16;
-/** The hexadecimal digits of a larger binary message cost more than a commit of its own. */
-const MAX_COMBINED_BINARY = 64 << 10;
 
 /** Returns an atomic add. The node gives the key `KEY/POSITION` to each entry that has none. */
 export function addRequest(
@@ -29,7 +27,10 @@ export function addRequest(
   options: { key: string; isGenerated: boolean; traceparent?: string | undefined },
   json?: string,
 ): JsonRequest {
-  const headers = headersOf(options.key, options.traceparent);
+  const { traceparent } = options;
+  const headersOf = (key: string): Request["headers"] =>
+    ({ "Idempotency-Key": headerOf(key), ...(traceparent && { Traceparent: traceparent }) });
+  const headers = headersOf(options.key);
   const hasAutomaticKey = options.isGenerated && entries.every((entry) => !entry.key);
   const request = { method: "POST", name, returns: ["ids"], headers, hasAutomaticKey } as const;
   const only = entries.length === 1 ? entries[0] : undefined;
@@ -37,13 +38,9 @@ export function addRequest(
     const body = json ?? toJson({ entries: entries.map(jsonFormOf) });
     return { ...request, path: "queue-batches", body };
   }
-  const { message, key = `${options.key}/0`, traceparent = options.traceparent, ...fields } = only;
+  const { message, key = `${options.key}/0`, ...fields } = only;
   const query = { ...fields, binary: typeof message !== "string" || undefined };
-  return { ...request, path: "queues", query, headers: headersOf(key, traceparent), body: message };
-}
-
-function headersOf(key: string, traceparent: string | undefined): Request["headers"] {
-  return { "Idempotency-Key": headerOf(key), ...(traceparent && { Traceparent: traceparent }) };
+  return { ...request, path: "queues", query, headers: headersOf(key), body: message };
 }
 
 function idsOf({ json }: Answer, count?: number): number[] {
@@ -275,7 +272,8 @@ export class QueueAdds {
   /** Adds one entry, and returns its id. */
   async add(name: string, entry: EncodedEntry, options: CallOptions): Promise<number> {
     const { message } = entry;
-    const travelsAlone = Buffer.isBuffer(message) && message.length > MAX_COMBINED_BINARY;
+    // A message whose hexadecimal digits would fill a batch does not need to be encoded.
+    const travelsAlone = Buffer.isBuffer(message) && 2 * message.length > MAX_BATCH_BYTES;
     const content =
       travelsAlone ? requestFor(name, entry) : { entry, json: toJson(jsonFormOf(entry)) };
     return (await this.send(name, content, options))[0] as number;

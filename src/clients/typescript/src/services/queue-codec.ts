@@ -17,7 +17,8 @@ const TRACEPARENT =
   /^(?!ff|00.{53}-)[\da-f]{2}-(?!0{32})[\da-f]{32}-(?!0{16})[\da-f]{16}-[\da-f]{2}(-[^,]*)?$/;
 /** A shorter message costs the same in JSON. */
 const MIN_PLAIN_LENGTH = 1_024;
-const STRING_FIELDS = ["type", "key", "group", "notBefore", "traceparent"];
+/** `traceparent` is missing because a proxy that traces requests replaces that header. */
+const STRING_FIELDS = ["type", "key", "group", "notBefore"];
 const NUMBER_FIELDS = ["priority", "delayMs", "expiresMs", "handlerTimeoutMs", "attempts"];
 /** A string that both a header and a query can carry. */
 const HEAD_VALUE = /^(?! )[^\p{Cc}\p{Cs}]{1,200}(?<! )$/u;

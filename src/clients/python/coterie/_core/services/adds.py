@@ -20,7 +20,6 @@ from .client import Client
 MAX_BATCH = 256
 MAX_MIXED_BATCH = 16  # Automatic keys are forgotten early only if their request has no other keys.
 MAX_BATCH_BYTES = 256 << 10
-MAX_COMBINED_BINARY = 64 << 10  # For a larger message, hexadecimal JSON costs more than a commit.
 
 
 class _Add:
@@ -29,10 +28,8 @@ class _Add:
     def __init__(self, request: Request, timeout: float) -> None:
         self.request = request
         self.is_list = request.route == "queue-batches"  # It is atomic, so it shares no request.
-        travels_alone = self.is_list or (request.query["binary"]
-                                         and len(request.body) > MAX_COMBINED_BINARY)
         # Entries with and without keys cannot share a request.
-        self.kind = self if travels_alone else request.is_key_automatic or bool(request.key)
+        self.kind = self if self.is_list else request.is_key_automatic or bool(request.key)
         self.deadline = monotonic() + timeout
         self.outcome: asyncio.Future[list[int]] = asyncio.get_running_loop().create_future()
         self.doubt: Indeterminate | None = None  # An earlier batch may have added the entry.

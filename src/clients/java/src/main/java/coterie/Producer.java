@@ -73,6 +73,9 @@ final class Producer {
    * The other fields then travel in the request's head, which must not change their meaning.
    */
   private static boolean suitsPlainBody(Map<String, Object> entry) {
+    if (entry.containsKey("traceparent")) {
+      return false;  // A proxy that traces requests replaces that header.
+    }
     var message = entry.get("message");
     int length = message instanceof Json.Hex hex ? hex.bytes().length
         : message instanceof String text ? text.length() : 0;
@@ -84,9 +87,6 @@ final class Producer {
     var request = new Request("POST", "queues", queue);
     var options = optionsOf(entry);
     request.key((String) Objects.requireNonNullElse(options.remove("key"), defaultKey));
-    if (options.remove("traceparent") instanceof String traceparent) {
-      request.header("Traceparent", traceparent);
-    }
     options.forEach(request::option);
     var message = entry.get("message");
     return request.body(
