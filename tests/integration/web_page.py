@@ -143,6 +143,10 @@ def widths(b: browser.browser, server: mock.mock) -> None:
             const all = selector => [...document.querySelectorAll(selector)], box = e => e.getBoundingClientRect();
             [...all('.rows tbody th').filter(e => box(e).width < 100),
              ...all('.tick').filter((e, i, ticks) => i > 0 && box(ticks[i - 1]).right + 4 > box(e).left)].map(e => e.innerText) }"""), [])
+        same(f"the navigation bar shows every link, and covers no heading that it leads to, at {width} pixels", b.run("""{
+            const box = selector => document.querySelector(selector).getBoundingClientRect(), nav = document.querySelector('.bar nav');
+            document.querySelector('#jobs').scrollIntoView();
+            [nav.scrollWidth > nav.clientWidth, box('#jobs h2').top < box('.bar').bottom] }"""), [False, False])
 
 
 def scrolling(b: browser.browser, server: mock.mock) -> None:
