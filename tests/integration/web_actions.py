@@ -66,7 +66,8 @@ def creating_keys(ui: operator_ui, api: door, name: str) -> None:
 
 def editing_keys(ui: operator_ui, api: door, name: str) -> None:
     for i, (old, typed, new) in enumerate((("a\r\nb\r\n", "a\nB\nc\n", "a\r\nB\r\nc\r\n"), ("\na\r\nb\nc\rd", "\nb\nC\nd!", "\nb\nC\rd!"),
-                                           ("\ufeffone", "\ufeffone\ntwo", "\ufeffone\ntwo"))):
+                                           ("\ufeffone", "\ufeffone\ntwo", "\ufeffone\ntwo"), ("x\r\n}\r\ny\n}\n", "y\n}\n", "y\n}\n"),
+                                           ("a\rb\n", "a\n\n", "a\r\r"), ("", "a\nb", "a\nb"))):
         key = f"{name}/lines{i}"
         api.must("PUT", f"values/{key}", old)
         start_editing(ui, key, typed)
@@ -122,6 +123,23 @@ def single_actions(ui: operator_ui, api: door, name: str) -> None:
     ui.use(".entries button", "Retry", "e.click(); e.click()")
     ui.shows("an entry is retried", "#done", "will be retried")
     same("a click during an action does nothing", ui.browser.run("writes"), ["POST"])
+
+
+def confirmed_counts(ui: operator_ui, api: door, name: str) -> None:
+    queue = f"{name}.counted"
+    api.must("POST", f"queues/{queue}", "ready")
+    api.must("POST", f"queues/{queue}", "delayed", delay_ms=HOUR_MS)
+    ui.go(f"/queue/{queue}?state=ready")
+    ui.click("Purge all matching")
+    ui.shows("a purge counts the ready entry", "dialog h2", ["Purge 1 entry"])
+    api.must("POST", f"entries/{queue}", action="retry", state="delayed")
+    ui.confirm(queue)
+    ui.shows("it fails if another one has become ready", "#done", "2 entries match now")
+    ui.click("Purge all matching")
+    ui.shows("both are left", "dialog h2", ["Purge 2 entries"])
+    api.must("POST", f"queues/{queue}", "newer")
+    ui.confirm(queue)
+    ui.shows("a newer entry neither prevents a purge nor is purged", "#done", [f"2 entries of {queue} purged"])
 
 
 def other_views(ui: operator_ui, api: door, name: str) -> None:
@@ -248,7 +266,7 @@ def run_cases(ui: operator_ui, api: door, address: str, width: int, *more: Calla
     ui.wait_for_load()
     ui.submit("#token", api.must("POST", f"tokens/{name}", {"role": "operate"}).body["token"])
     ui.browser.run(RECORD_WRITES)
-    for case in (creating_keys, editing_keys, unprintable_keys, single_actions, permissions, *more):
+    for case in (creating_keys, editing_keys, unprintable_keys, single_actions, confirmed_counts, permissions, *more):
         case(ui, api, name)
         same(f"{case.__name__} fits {width} pixels", ui.browser.run("document.documentElement.scrollWidth > document.documentElement.clientWidth"), False)
     same("the console has only the expected errors", [c for c in ui.browser.complaints() if not re.search(r"status of 4(01|04|12)", c)], [])

@@ -32,9 +32,14 @@ export const logText = text => text?.replace(/\x1b(?:\[[0-?]*[ -/]*[@-~]|\([A-Z]
 export function withLineEndings(edited, original) {
   const endings = original.match(/\r\n?|\n/g) ?? [], oldLines = original.split(/\r\n?|\n/);
   const unmatched = Map.groupBy([...endings.keys()].reverse(), i => oldLines[i]);
-  let position = -1;
-  return edited.split('\n').map((line, i, lines) => {
-    position = unmatched.get(line)?.pop() ?? Math.min(position + 1, endings.length - 1);
-    return i === lines.length - 1 ? line : line + (endings[position] ?? '\n');
-  }).join('');
+  const lines = edited.split('\n'), shift = oldLines.length - lines.length;
+  const lastChange = lines.findLastIndex((line, i) => line !== oldLines[i + shift]);
+  let position = -1, ending = '';
+  return lines.slice(0, -1).map((line, i) => {
+    position = i > lastChange ? i + shift : unmatched.get(line)?.pop() ?? Math.min(position + 1, endings.length - 1);
+    const wanted = endings[position] ?? '\n';
+    // An empty line would vanish if its line feed followed a carriage return.
+    if (line || ending !== '\r' || wanted !== '\n') ending = wanted;
+    return line + ending;
+  }).join('') + lines.at(-1);
 }

@@ -71,26 +71,33 @@ async function forAllPages(method, query, summary, expected) {
 }
 
 /// Counts the entries that a change would affect, asks the user, and applies it to those that existed before the count.
+/// A destructive change fails if more of those match by then, e.g. because they were dead-lettered in the meantime.
 async function changeEntries(verb, queue, filter) {
-  const origin = route, newest = await newestEntryId(queue), q = await request('GET', 'queues', {name: queue});
+  const origin = route, newest = await newestEntryId(queue), statistics = () => request('GET', 'queues', {name: queue});
   const states = affectedStates(verb, filter.state), anyState = states.length === Object.keys(entryStates).length;
   const conditions = [filter.failed && 'an error', filter.group && `the group “${filter.group}”`, filter.type && `the type “${filter.type}”`,
     filter.search && `the text “${filter.search}”`].filter(Boolean).join(' and ');
   // A position in a listing is the range of ids that remains, without its two ends.
-  const query = {name: q.name, ...filter, state: states.join(), after: `0-${newest + 1n}`};
-  let expected = anyState ? entryTotal(q) : states.reduce((sum, s) => sum + q[entryStates[s].counter], 0);
-  // The statistics cover neither conditions nor the individual states of finished entries.
-  if (conditions || Number.isNaN(expected)) {
+  const query = {name: queue, ...filter, state: states.join(), after: `0-${newest + 1n}`};
+  // The statistics cover neither conditions nor the individual states of finished entries, and include newer entries.
+  const estimate = q => (conditions ? NaN : anyState ? entryTotal(q) : states.reduce((sum, s) => sum + q[entryStates[s].counter], 0));
+  // Returns null if the user has stopped the count.
+  async function countMatching(maxEstimate) {
+    const estimated = estimate(await statistics());
+    if (estimated <= maxEstimate) return estimated;
     const {count, stopped} = await forAllPages('GET', {...query, limit: 1000}, n => `${entryCount(n)} counted`);
-    if (stopped) return null;
-    expected = count;
+    return stopped ? null : count;
   }
-  if (route !== origin) return null;
+  const expected = await countMatching(Infinity);
+  if (expected === null || route !== origin) return null;
   const scope = [!anyState && ` in the state ${states.join(' or ')}`, conditions && ` with ${conditions}`].filter(Boolean).join('');
-  if (!expected) return `${q.name} has no entries${scope}`;
-  const confirmed = await confirmChange(verb, q.name, entryCount(expected), scope);
+  if (!expected) return `${queue} has no entries${scope}`;
+  const confirmed = await confirmChange(verb, queue, entryCount(expected), scope);
   if (!confirmed) return null;
-  const summary = n => `${entryCount(n)} of ${q.name} ${entryChanges[verb].outcome}`;
+  const matching = verb !== 'Retry' && scope ? await countMatching(expected) : expected;
+  if (matching === null) return null;
+  if (matching > expected) throw new Error(`${entryCount(matching)} match now, so none was changed. If that keeps happening, pause the queue first`);
+  const summary = n => `${entryCount(n)} of ${queue} ${entryChanges[verb].outcome}`;
   const {count, unfinished} = await forAllPages('POST', {...query, action: verb.toLowerCase(), release_keys: confirmed.release_keys}, summary, expected);
   return (unfinished ? 'Stopped: ' : '') + summary(count);
 }
