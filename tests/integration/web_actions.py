@@ -97,10 +97,17 @@ def unprintable_keys(ui: operator_ui, api: door, name: str) -> None:
     api.must("PUT", f"values/{name}/bytes", b"\xff\x00")
     api.must("PUT", f"values/{name}/controls", "a\0\x1b[0m\u202eb\r\n")
     api.must("PUT", f"values/{name}/owned", "up", headers=open_session(api, f"{name}-owner"), ephemeral=True)
-    for key, shown, reason in (("bytes", "ff00", "binary"), ("controls", r"a\x00\x1b[0m\u202eb\r", "binary"), ("owned", "up", "ephemeral")):
+    for key, shown, reason in (("bytes", "ff00", "binary"), ("controls", r"a\x00\x1b[0m\u202eb", "binary"), ("owned", "up", "ephemeral")):
         ui.go(f"/key/{name}/{key}")
         ui.shows(f"the value of {key} is readable", "pre", [shown])
         check(f"it cannot be edited, because it is {reason}", ui.texts("#view [data-act]") == ["Delete key"] and reason in str(ui.texts("#view .note")))
+    api.must("PUT", f"values/{name}/windows", "a\r\nb")
+    ui.go(f"/key/{name}/windows")
+    ui.shows("a value with CRLF is shown", "pre", ["a b"])
+    same("its carriage return is visible, and is copied as it is", ui.browser.run("""{
+        const value = document.querySelector('pre');
+        getSelection().selectAllChildren(value);
+        [getComputedStyle(value.firstElementChild, '::before').content, String(getSelection())] }"""), [r'"\\r"', "a\r\nb"])
 
 
 def single_actions(ui: operator_ui, api: door, name: str) -> None:

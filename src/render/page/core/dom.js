@@ -7,9 +7,11 @@ export const $ = id => document.getElementById(id);
 const roles = {table: 'table', thead: 'rowgroup', tbody: 'rowgroup', tr: 'row', th: 'columnheader', td: 'cell'};
 
 /// Marks the escape sequences in a string, unless they are so many that their elements would slow the page down.
+/// The style sheet draws that of a single carriage return, so that copied text has its line endings.
 function withEscapes(text) {
-  const parts = escapedParts(text);
-  return parts.length > 4000 ? parts.join('') : parts.map((part, i) => (i % 2 ? h('span.escape', null, part) : part));
+  const parts = escapedParts(text).map((part, i) => (i % 2 && part === '\\r' ? '\r' : part));
+  const marked = part => h(part === '\r' ? 'span.escape.return' : 'span.escape', null, document.createTextNode(part));
+  return parts.length > 4000 ? parts.join('') : parts.map((part, i) => (i % 2 ? marked(part) : part));
 }
 
 export function h(what, attributes, ...children) {
