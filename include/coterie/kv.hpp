@@ -216,7 +216,7 @@ class [[gnu::visibility("default")]] kv_pages {
 /// was in progress when the node stopped may have been applied.
 ///
 /// Keys must be 1 to 255 bytes of printable UTF-8, or the call fails with errc::bad_name. Writes fail with errc::limit
-/// beyond 1 MiB per value, 2 million keys or 8 GiB in total.
+/// beyond 1 MiB per value, or beyond the store's quotas, which are 2 million keys and 8 GiB by default.
 class [[gnu::visibility("default")]] kv_store {
  public:
   /// Returns the key's entry, or nullopt if the key does not exist. The read sees every write that was acknowledged on
