@@ -107,7 +107,7 @@ def main() -> int:
             page.append(line(*description(workload), summary(list(rows[-1].values()))))
     print(f"\nMarked rows: {len(marked)}\n", *([titles, *marked, ""] if marked else []), *failures, sep="\n")
     if args.update_page and not failures:
-        PAGE.write_text(re.sub(re.escape(PAGE_HEADER) + r"(\n\|.*)*", lambda _: "\n".join(page), PAGE.read_text()))
+        PAGE.write_text(re.sub(r"(<!-- the table of features -->\n)(\n(\|.*\n)+)?", lambda m: "\n".join([m[1], *page, ""]), PAGE.read_text()))
     return int(bool(failures or results["failed"]))
 
 
