@@ -30,7 +30,7 @@ def shown(c, port):
 def changed(c):
     for options, message in [(["--max-kv-keys", "10000001"], "between 1 and 10000000 keys"), (["--max-kv-keys", "0"], "between 1 and"),
                              (["--max-kv-bytes", "41GiB"], "between 1 and 42949672960 bytes"), (["--max-kv-keys", "2"], "already has 3 keys"),
-                             (["--max-kv-keys", ""], "is empty"), (["--max-kv-bytes", ""], "--max-kv-bytes")]:
+                             (["--max-kv-keys", ""], "must not be empty"), (["--max-kv-bytes", ""], "--max-kv-bytes")]:
         status, _, errors = c.run("a", "cluster", "quotas", *options)
         check(f"{' '.join(options)} is refused", status != 0 and message in errors, (status, errors))
     listed = quotas(c.json("a", "cluster", "quotas", "--max-kv-keys", "10000000", "--max-kv-bytes", "40GiB"))

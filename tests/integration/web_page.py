@@ -285,7 +285,7 @@ def incomplete(b, server):
           Object.assign(choice, {rows: '', span: 0});
           for (const section of document.querySelectorAll('section')) section.replaceChildren();
           try { remember(d); draw(); } catch (e) { return `${what}: ${e}`; }
-          return document.querySelectorAll('h2').length === 8 ? [] : what;
+          return document.querySelectorAll('h2').length === 9 ? [] : what;
         }) }""") + b.complaints()
     check("a document with missing or new parts is shown", not wrong, wrong)
     server.document = None

@@ -198,7 +198,7 @@ class cluster_words : word_group {
         ->add_option("--max-kv-keys", max_kv_keys_,
                      "Allow this many keys, up to 10000000. Every node keeps all keys in memory. A new cluster "
                      "allows 2000000")
-        ->check([](const std::string& n) { return std::string(n.empty() ? "the number of keys is empty" : ""); });
+        ->check(not_empty());
     quotas
         ->add_option("--max-kv-bytes", max_kv_bytes_,
                      "Allow values of this total size, up to 40GiB. Every node keeps all values on its disk. A new "
