@@ -13,8 +13,8 @@ import sys
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
-from api import door
-from nodes import cluster, eventually, workspace
+from api import door  # noqa: E402
+from nodes import cluster, eventually, workspace  # noqa: E402
 
 KEYS = int(sys.argv[1]) if len(sys.argv) > 1 else 10_000_000
 VALUE_BYTES = int(sys.argv[2]) if len(sys.argv) > 2 else 16
