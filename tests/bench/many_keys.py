@@ -6,7 +6,6 @@ usage: COTERIE=build/tools/coterie/coterie tests/bench/many_keys.py [KEYS [VALUE
 The default is ten million keys of 20 bytes, with values of 16 bytes. That needs about 12 GiB of memory."""
 
 import concurrent.futures
-import os
 import pathlib
 import random
 import sys
@@ -14,6 +13,7 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
 from api import door  # noqa: E402
+from clients.cpu_clock import cpu_seconds  # noqa: E402
 from nodes import cluster, eventually, workspace  # noqa: E402
 
 KEYS = int(sys.argv[1]) if len(sys.argv) > 1 else 10_000_000
@@ -39,7 +39,7 @@ def report(what, c, name, began):
     seconds, process = time.monotonic() - began, pathlib.Path(f"/proc/{c.nodes[name].pid}")
     memory = dict(line.split(":", 1) for line in (process / "status").read_text().splitlines())
     resident, peak = (int(memory[field].split()[0]) // 1024 for field in ("VmRSS", "VmHWM"))
-    cpu = sum(map(int, (process / "stat").read_text().rpartition(")")[2].split()[11:13])) / os.sysconf("SC_CLK_TCK")
+    cpu = cpu_seconds(c.nodes[name].pid)
     disk = sum(file.stat().st_size for file in (c.folder / name).rglob("*") if file.is_file())
     status = c.json(name, "status")
     print(f"{what}: {seconds:.0f} s, {cpu:.0f} s of CPU time, {resident} MiB resident, peak {peak} MiB, {disk >> 20} MiB on disk, "
