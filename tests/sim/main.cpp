@@ -59,36 +59,37 @@ struct arguments {
 };
 
 int usage() {
-  fmt::print(stderr,
-             "usage: sim [OPTIONS]\n"
-             "  --matrix           the crash matrix: seeds are of its cells, in turn; ends with its table\n"
-             "  --founding         only foundings: careless ones, and from one DNS name\n"
-             "  --fleet            only fleets, whose members keep being replaced while they use caches\n"
-             "  --steady           only the placement of the leader and the votes, which --lasting includes\n"
-             "  --queues           the same faults, with clients of queues; seeds above 1000 add queue controls\n"
-             "                     and a pipeline of transactions, also with --clients\n"
-             "  --values           the same faults, with steps of the kv store and values that end\n"
-             "  --clients          the same faults, with applications that have client sessions\n"
-             "  --reloads          in addition, nodes announce stops, and usually reverse them\n"
-             "  --comparisons      in addition, the replicas are compared every two seconds\n"
-             "  --lasting          in addition, a majority must serve while the faults of other nodes last\n"
-             "  --pairs            on two nodes, which transfer their vote at stops, passivations and requests\n"
-             "  --drift            every clock is 1% slow or 1% fast\n"
-             "  --basic-faults     omit cuts of one protocol and disks that stay nearly full, as pinned seeds do\n"
-             "  --search-steps N   limit the linearizability checker to N steps for each key\n"
-             "  --seeds N          that many seeds (200; in the matrix 360, four of each cell)\n"
-             "  --first S          beginning with this one (1)\n"
-             "  --seed S           this one alone\n"
-             "  --seed-file FILE   the seeds at the beginning of its lines, first of all\n"
-             "  --schedule FILE    what --print wrote, edited or not\n"
-             "  --print            the schedule, instead of running it\n"
-             "  --shrink           when it fails: the faults that are needed for it, as a schedule\n"
-             "  --trace            what happens, on standard error\n"
-             "  --once             not twice;  --repeat-every N: one in N\n"
-             "  --progress         a line for each seed: what it covered, and the hash of its actions\n"
-             "  --list-marks       every counted branch that was taken, and how often\n"
-             "  --marks FILE       every counted branch named there has to be taken\n"
-             "  --bug NAME         plant it; 0 when it is found, and its schedule cut down to at most 20 faults:");
+  fmt::print(
+      stderr,
+      "usage: sim [OPTIONS]\n"
+      "  --matrix           the crash matrix: seeds are of its cells, in turn; ends with its table\n"
+      "  --founding         only foundings: careless ones, and from one DNS name\n"
+      "  --fleet            only fleets, whose members keep being replaced while they use caches\n"
+      "  --steady           only the placement of the leader and the votes, which --lasting includes\n"
+      "  --queues           the same faults, with clients of queues; seeds above 1000 add queue controls\n"
+      "                     and a pipeline of transactions, also with --clients\n"
+      "  --values           the same faults, with steps of the kv store and values that end\n"
+      "  --clients          the same faults, with applications that have client sessions\n"
+      "  --reloads          in addition, nodes announce stops, and usually reverse them\n"
+      "  --comparisons      in addition, the replicas are compared every two seconds\n"
+      "  --lasting          in addition, a majority must serve while the faults of other nodes last\n"
+      "  --pairs            on two nodes, which transfer their vote at stops, passivations and requests\n"
+      "  --drift            every clock is 1% slow or 1% fast\n"
+      "  --basic-faults     omit cuts of one protocol and disks that stay nearly full, as pinned seeds do\n"
+      "  --search-steps N   limit the linearizability checker to N steps for each key\n"
+      "  --seeds N          that many seeds (200; in the matrix 360, four of each cell)\n"
+      "  --first S          beginning with this one (1)\n"
+      "  --seed S           this one alone\n"
+      "  --seed-file FILE   the seeds at the beginning of its lines, first of all\n"
+      "  --schedule FILE    what --print wrote, edited or not; with --bug, also at the --seeds that follow its own\n"
+      "  --print            the schedule, instead of running it\n"
+      "  --shrink           when it fails: the faults that are needed for it, as a schedule\n"
+      "  --trace            what happens, on standard error\n"
+      "  --once             not twice;  --repeat-every N: one in N\n"
+      "  --progress         a line for each seed: what it covered, and the hash of its actions\n"
+      "  --list-marks       every counted branch that was taken, and how often\n"
+      "  --marks FILE       every counted branch named there has to be taken\n"
+      "  --bug NAME         plant it; 0 when it is found, and its schedule cut down to at most 20 faults:");
   for (std::size_t i = 1; i < planted_bug_names.size(); ++i) fmt::print(stderr, " {}", planted_bug_names[i]);
   fmt::print(stderr, "\n");
   return 2;
@@ -307,7 +308,13 @@ int main(int argc, char** argv) {
       fmt::print(stderr, "sim: {}: {}\n", a->schedule, read.error().message);
       return 2;
     }
-    more = s.one(*read);
+    auto variant = *read;
+    more = s.one(variant);
+    // Any change of the product can shift the timing, so a planted bug is also sought at the following seeds.
+    for (std::uint64_t i = 0; more && a->run.bug != planted_bug::none && i < a->count(); ++i) {
+      ++variant.seed;
+      more = s.one(variant);
+    }
   }
   for (std::size_t i = 0; more && i < numbers.size(); ++i) more = s.one(a->draw(numbers[i]));
   const std::chrono::duration<double> took = std::chrono::steady_clock::now() - begun;

@@ -239,7 +239,7 @@ foreach bug, kept : {
   'stale_load': 'loads_cross_removals',
   'underrated_drift': 'slow_holder_fast_leader',
 }
-  test('sim_finds_' + bug, sim, args: ['--bug', bug, '--once', '--schedule', files('kept' / kept + '.txt'), '--seeds', '0'],
+  test('sim_finds_' + bug, sim, args: ['--bug', bug, '--once', '--schedule', files('kept' / kept + '.txt')],
     suite: 'sim', timeout: 300)
 endforeach
 # The simulator is tested too: a bug planted in each part is found.
