@@ -16,7 +16,7 @@ import traceback
 from concurrent.futures import ThreadPoolExecutor
 from signal import SIGALRM, SIGCONT, SIGHUP, SIGINT, SIGKILL, SIGSTOP, SIGTERM
 
-from command_cell import SUBCOMMANDS, Cell, read_proc
+from command_cell import SUBCOMMANDS, Cell, read_proc, state_in
 from nodes import LONG_TIMERS, TIMING, check, cluster, eventually, finish, never, skip, workspace
 
 CTRL_C, CTRL_Z, LOCK_LOST, SHORT_TTL = "\x03", "\x1a", 101, 3
@@ -358,6 +358,9 @@ def trial(c, event):
         c.start()
         if "sh work" in c.line or "supervisord" in c.line:
             c.expect_workers("S" * (1 + c.line.count(">>workers")))
+        if "timeout 900 sh work" in c.line:
+            # Until `timeout` has returned from fork(), a signal makes it exit without waiting for its child.
+            eventually(lambda: state_in(read_proc(c.ancestor("timeout"), "stat")), "S".__eq__)
         if "sh daemon" in c.line:
             eventually(lambda: c.lines("daemons"))
         event(c)
