@@ -24,6 +24,7 @@ std::optional<std::string>* place_of(request& r, std::string_view name) {
   if (name == "coterie-require-quorum") return &r.require_quorum;
   if (name == "coterie-if-duplicate") return &r.if_duplicate;
   if (name == "coterie-gaps") return &r.gaps;
+  if (name == "coterie-continuation") return &r.continuation;
   return name == "idempotency-key" ? &r.idempotency_key : nullptr;
 }
 }  // namespace

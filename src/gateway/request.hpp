@@ -22,7 +22,7 @@ struct request {
   std::uint64_t length = 0;  ///< of the body, unless it is chunked
   /// The headers that count here. All others are dropped.
   std::optional<std::string> host, origin, authorization, if_match, if_none_match, idempotency_key, session, sequence;
-  std::optional<std::string> require_quorum, if_duplicate, gaps;
+  std::optional<std::string> require_quorum, if_duplicate, gaps, continuation;
   bool has_batch_type = false;          ///< Its Content-Type is batch_media_type.
   bool prefers_minimal = false;         ///< It has `Prefer: return=minimal` (RFC 7240).
   std::string traceparent, tracestate;  ///< Repeated headers are joined with commas.

@@ -264,8 +264,10 @@ constexpr auto all_shapes = std::to_array<shape>({
      "settings?:cache_settings"},
     {"cache_polls", "The polls of distinct caches.", "caches:[named_cache_poll]"},
     {"cache_poll_result", "Either the fields of cache_lease, or an error that concerns only this cache.",
-     "lease?:string? position?:integer valid_ms?:integer reset?:boolean invalidated?:[cache_change] error?:problem"},
-    {"cache_lease_list", "One result for each poll, in the same order.", "items:[cache_poll_result]"},
+     "name?:string lease?:string? position?:integer valid_ms?:integer reset?:boolean invalidated?:[cache_change] "
+     "error?:problem"},
+    {"cache_lease_list", "One result for each poll, in the same order, unless the results have names.",
+     "items:[cache_poll_result] continuation?:string"},
 
     // Jobs
     {"job_order",
@@ -551,6 +553,9 @@ constexpr auto all_options = std::to_array<option>({
      "For a queue entry, how long to wait for a final state. For an index feed, how long to wait for entries, up to a "
      "minute."},
     {"watch", "boolean", "Stream changes instead of returning a single response."},
+    {"Coterie-Continuation", "string",
+     "Lets the node respond only for the caches that have news. The value is the `continuation` of the previous "
+     "response, or 0 if it had none."},
     {"Coterie-Gaps", "(acknowledge|skip)",
      "With `acknowledge`, a `gap` line has a ticket, and the cursor passes the gap only with the result `done`, or as "
      "far as the result's `upto`. With `skip`, or without this header, it passes the gap when the line is sent."},

@@ -123,6 +123,28 @@ def without_a_session(a, b):
     polls = [{"name": "s.idle"}, {"name": ""}, {"name": "s.users", "leases": leases, "release": True}]
     idle, invalid, released = a("POST", "leases/caches", {"caches": polls}).body["items"]
     same("one poll serves several caches", [idle["reset"], invalid["error"]["code"], released["lease"]], [True, "bad_name", None])
+
+    held = {"s.idle": [], "s.busy": []}
+
+    def poll(continuation, *names):
+        body = a("POST", "leases/caches", {"caches": [{"name": name, "leases": held.get(name, [])} for name in names]},
+                 {"Coterie-Continuation": continuation}).body
+        for name, item in zip([item["name"] for item in body["items"] if "name" in item] or names, body["items"]):
+            held[name] = [{"lease": item["lease"], "position": item["position"]}] if item.get("lease") else []
+        return body
+
+    def partial_response():
+        b.must("DELETE", "caches/s.busy", key="k")
+        body = poll("0", "s.idle", "", "s.busy")
+        return "continuation" in body and [item["name"] for item in body["items"]] == ["", "s.busy"] and body
+
+    def rest():
+        return [item["name"] for item in poll(eventually(partial_response)["continuation"])["items"]]
+
+    check("news is sent for its cache alone, and the node keeps the other polls", eventually(rest, ["s.idle"].__eq__))
+    unknown = poll("12345", "s.busy")
+    same("an unknown continuation keeps nothing", [[item["name"] for item in unknown["items"]], "continuation" in unknown], [["s.busy"], False])
+    same("a malformed one is refused", a("POST", "leases/caches", {"caches": []}, {"Coterie-Continuation": "next"}).code, "bad_argument")
     same("the node names its directories", a("GET", "directories").body, {"data": str(a.at.parent), "shared": None})
     same("it computes a schedule", a("POST", "schedule", {"cron": "30 2 * * *", "from": "2030-01-01T03:00:00Z", "count": 2}).body["times"],
          ["2030-01-02T02:30:00Z", "2030-01-03T02:30:00Z"])

@@ -10,6 +10,7 @@ constexpr uint8_t LEASE = 3;
 enum class Fault {
   none,
   counts_from_receipt,
+  counts_from_first_arrival,
   outlasts_verification,
   acknowledges_when_sent,
   ignores_departed,
@@ -22,7 +23,7 @@ enum class Fault {
 };
 
 struct Model : NamedSteps {
-  enum Poll : uint8_t { idle, sent, arrived, answered };
+  enum Poll : uint8_t { idle, sent, arrived, resumed, answered };
   struct State {
     uint8_t trust, stale_entry, position, knows_lease;  // the client
     Poll poll;
@@ -51,6 +52,11 @@ struct Model : NamedSteps {
       end_poll(t);
       emit(t, step("the client gives up its poll"));
     }
+    if (State t = s; s.poll == arrived) {
+      t.poll = resumed;
+      t.since_send = 0;
+      emit(t, step("the node keeps the poll, and the client sends a request that repeats it"));
+    }
     if (State t = s; s.poll == answered) {
       if (s.clears) t.stale_entry = 0;
       t.position = s.new_position;
@@ -67,6 +73,11 @@ struct Model : NamedSteps {
       t.poll = arrived;
       if (!is_new) t.acknowledged |= s.position;
       emit(t, step("the poll arrives"));
+    }
+    if (State t = s; s.poll == resumed) {
+      t.poll = arrived;
+      if (fault != Fault::counts_from_first_arrival) t.since_arrival = 0;
+      emit(t, step("the request that repeats the poll arrives"));
     }
     const int left = std::min<int>(LEASE - s.since_arrival, fault == Fault::outlasts_verification ? LEASE : s.verified);
     if (State t = s; s.poll == arrived && left && (s.announced || fault == Fault::grants_unannounced)) {
@@ -126,7 +137,7 @@ struct Model : NamedSteps {
     for (auto* timer : {&t.trust, &t.verified, &t.lease, &t.hold, &t.inherited, &t.departure, &t.unseen})
       *timer -= *timer > 0;
     t.since_send += s.poll != idle && s.since_send < LEASE;
-    t.since_arrival += s.poll == arrived && s.since_arrival < LEASE;
+    t.since_arrival += (s.poll == arrived || s.poll == resumed) && s.since_arrival < LEASE;
     emit(t, step("a tick passes"));
   }
 
@@ -139,6 +150,7 @@ int main() {
   explore_variants<Model>({
       {"all rules", Fault::none, safe},
       {"the lease counts from the response", Fault::counts_from_receipt},
+      {"the lease of a kept poll counts from its first request", Fault::counts_from_first_arrival},
       {"the lease outlasts the node's verification", Fault::outlasts_verification},
       {"the node does not wait for the client", Fault::acknowledges_when_sent},
       {"the origin does not wait for a departed node", Fault::ignores_departed},

@@ -9,6 +9,7 @@
 #include "gateway/routes/table.hpp"
 #include "machine/check.hpp"
 #include "render/items.hpp"
+#include "secure/keyring.hpp"
 #include "services/messages/protocol.hpp"
 
 namespace coterie::gateway {
@@ -172,6 +173,22 @@ void renew_cache_lease(exchange& x) {
   x.ask(std::move(poll), [&x](const wire::cache_lease& l) { x.reply(lease_document(l)); });
 }
 
+// Whoever knows a group's id receives the invalidations of its caches, so the id must be impossible to guess.
+wire::poll_caches poll_group_in(const request& r) {
+  if (!r.continuation) return {};
+  auto id = decimal_in(*r.continuation);
+  if (!id) refuse(errc::bad_argument, "Coterie-Continuation must be 0, or the continuation of the previous response");
+  const bool resumes = *id != 0;
+  if (!resumes) secure::fill_random(std::as_writable_bytes(std::span(&*id, 1)));
+  return {.group = *id, .resumes = resumes};
+}
+
+struct refused_poll {
+  std::size_t place;  // This is its index in the request.
+  std::string cache;
+  problem why;
+};
+
 // A cache that the caller may not use fails alone, so that it cannot disable the client's other caches.
 void renew_cache_leases(exchange& x) {
   const auto body = x.body("cache_polls");
@@ -179,27 +196,36 @@ void renew_cache_leases(exchange& x) {
   const auto caches = body.list("caches", "named_cache_poll");
   if (caches.size() > max_polled_caches)
     throw oversized(fmt::format("a poll may list at most {} caches", max_polled_caches));
-  wire::poll_caches request;
-  auto items = json::array();  // Null stands for the next lease.
+  auto request = poll_group_in(x.asked);
+  std::vector<refused_poll> refused;
   for (const auto& one : caches) {
     one.need({"name"});
     auto poll = cache_poll_in(one, one.text("name"));
-    auto& item = items.emplace_back();
     try {
       x.check_reach(poll.cache);
       if (poll.prefix) x.check_reach(*poll.prefix);
       if (const auto ok = machine::check_name("cache", poll.cache); !ok) throw problem_of(ok.error());
       request.polls.push_back(std::move(poll));
     } catch (const problem& p) {
-      item["error"] = document_of(p);
+      refused.push_back({request.polls.size() + refused.size(), std::move(poll.cache), p});
     }
   }
-  x.ask(std::move(request), [&x, items = std::move(items)](const wire::cache_lease_list& l) mutable {
-    auto next = l.leases.begin();
-    for (auto& item : items)
-      if (item.is_null()) item = lease_document(*next++);
+  const auto group = request.group;
+  const bool resumes = request.resumes;
+  x.ask(std::move(request), [&x, group, resumes, refused = std::move(refused)](const wire::cache_lease_list& l) {
+    const bool has_names = resumes || l.keeps_others;
     auto response = json::object();
-    response["items"] = std::move(items);
+    if (l.keeps_others) response["continuation"] = fmt::to_string(group);
+    auto& items = response["items"] = json::array();
+    for (const auto& lease : l.leases) {
+      items.push_back(lease_document(lease));
+      if (has_names) items.back()["name"] = lease.cache;
+    }
+    for (const auto& [place, name, why] : refused) {
+      auto& item = *items.insert(items.begin() + (has_names ? 0 : static_cast<std::ptrdiff_t>(place)), json::object());
+      item["error"] = document_of(why);
+      if (has_names) item["name"] = name;
+    }
     x.reply(response);
   });
 }
@@ -239,8 +265,8 @@ std::span<const route> message_routes() {
        .help = "Subscribe to a cache's invalidations. The subscription is active from the first reset line.",
        .lines = "reset_line invalidated_line verified_line"},
       {.method = "POST", .path = "leases/caches", .needs = role::read, .serve = renew_cache_leases,
-       .help = "Poll up to 1,024 client caches in one request.", .required = "body", .body = "cache_polls",
-       .answer = "cache_lease_list", .sheddable = false, .may_be_item = false},
+       .help = "Poll up to 1,024 client caches in one request.", .options = "Coterie-Continuation", .required = "body",
+       .body = "cache_polls", .answer = "cache_lease_list", .sheddable = false, .may_be_item = false},
       {.method = "POST", .path = "leases/caches/", .needs = role::read, .serve = renew_cache_lease,
        .help = "Acknowledge and receive the invalidations of a client cache, and renew its lease.",
        .body = "cache_poll", .answer = "cache_lease", .most_body = 8u << 10, .sheddable = false, .may_be_item = false},

@@ -414,7 +414,11 @@ struct Request $C.variant("wire") {
     setProgress @202 :SetProgress;
     followQuorum @205 :Void;
     watchMembers @206 :Void;
-    pollCaches @207 :List(PollCache) $C.member("polls");
+    pollCaches :group {
+      polls @207 :List(PollCache);
+      group @243 :UInt64;
+      resumes @244 :Bool;
+    }
     getEntryHistory :group {
       queue @208 :Text $C.name;
       id @209 :UInt64;
@@ -890,7 +894,10 @@ struct Response $C.variant("wire") {
       change @140 :UInt8 $C.last("leader_lost");
       members @141 :List(Member);
     }
-    cacheLeaseList @142 :List(CacheLease) $C.member("leases");
+    cacheLeaseList :group {
+      leases @142 :List(CacheLease);
+      keepsOthers @162 :Bool;
+    }
     entryHistory @143 :List(EntryAttempt) $C.member("attempts");
     instanceState @147 :Bool $C.member("passive");
     comparisonInfo @155 :ComparisonInfo;

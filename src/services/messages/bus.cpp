@@ -560,10 +560,10 @@ void bus::run_timers() {
 
 // ---- client caches --------------------------------------------------------------------------------------------------
 
-void bus::poll_caches(call_id id, std::span<const wire::poll_cache> polls, bool is_list) {
-  for (const auto& p : polls)
+void bus::poll_caches(call_id id, const wire::poll_caches& request, bool is_list) {
+  for (const auto& p : request.polls)
     if (auto ok = machine::check_name("cache", p.cache); !ok) return ctx_.reply(id, ok.error());
-  leases_.poll(id, polls, is_list, [this](const std::string& cache) {
+  leases_.poll(id, request, is_list, [this](const std::string& cache) {
     auto refusal = refusal_of(cache);
     if (refusal.empty()) caches_.try_emplace(cache);
     return refusal;

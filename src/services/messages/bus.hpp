@@ -52,7 +52,7 @@ class bus {
   /// Once the replica is current, adds its members to the waiting invalidations that do not know them yet. It must be
   /// called at the end of each turn.
   void await_members();
-  void poll_caches(call_id, std::span<const wire::poll_cache>, bool is_list);
+  void poll_caches(call_id, const wire::poll_caches&, bool is_list);
   cache_leases& leases() { return leases_; }
   invalidation_gate& gate() { return gate_; }
   /// Returns when this node sent its latest invalidation, or instant::min().

@@ -14,9 +14,8 @@ constexpr std::size_t max_cache_clients = 4'096, max_poll_leases = 64, max_held_
 constexpr std::size_t max_change_history_bytes = 128u << 10;
 constexpr std::chrono::milliseconds min_cache_lease = 500ms;
 constexpr int polls_per_lease = 4;
-}  // namespace
 
-result<void> cache_leases::check(std::span<const wire::poll_cache> polls) const {
+result<void> check(const std::vector<wire::poll_cache>& polls) {
   std::set<std::string_view> names;
   for (const auto& p : polls) {
     if (p.max_staleness < min_cache_lease)
@@ -29,23 +28,32 @@ result<void> cache_leases::check(std::span<const wire::poll_cache> polls) const 
   }
   return {};
 }
+}  // namespace
 
-void cache_leases::poll(call_id id, std::span<const wire::poll_cache> polls, bool is_list, const admission& admit) {
-  if (auto ok = check(polls); !ok) return ctx_.reply(id, ok.error());
-  const bool at_once = std::ranges::any_of(polls, &wire::poll_cache::release);
-  auto& call = calls_[id];
-  call.is_list = is_list;
-  bool waits = false;
-  for (const auto& p : polls) {
-    call.caches.push_back(p.cache);
-    auto& refusal = call.response.leases.emplace_back().refusal = admit(p.cache);
-    if (refusal.empty()) refusal = begin(id, p, at_once);
-    waits = waits || (refusal.empty() && !p.release);
+void cache_leases::poll(call_id id, const wire::poll_caches& request, bool is_list, const admission& admit) {
+  if (auto ok = check(request.polls); !ok) return ctx_.reply(id, ok.error());
+  const auto kept = groups_.find({request.group, {}});
+  const bool is_resumable =
+      request.group != 0 && (request.resumes ? kept != groups_.end() && !kept->second.call : kept == groups_.end());
+  auto& entry = *groups_.try_emplace(is_resumable ? group_id{request.group, {}} : group_id{0, id}).first;
+  auto& group = entry.second;
+  calls_[id] = entry.first;
+  group.call = id;
+  group.is_list = is_list;
+  wake_ = group.arrived = ctx_.now.steady;
+  for (const auto& p : request.polls) {
+    if (const auto c = caches_.find(p.cache); c != caches_.end() && c->second.polls.erase(entry.first))
+      std::erase_if(group.unanswered, [&](const auto& replaced) { return replaced.cache == p.cache; });
+    auto refusal = admit(p.cache);
+    if (refusal.empty()) refusal = begin(entry, p);
+    group.unanswered.push_back({.refusal = std::move(refusal), .cache = p.cache});
   }
-  if (!waits) respond(id, {});
+  // If the kept polls are gone, the client must learn that before their leases expire.
+  if (group.due == never || (request.resumes && !is_resumable)) group.due = group.arrived;
 }
 
-std::string cache_leases::begin(call_id id, const wire::poll_cache& request, bool at_once) {
+std::string cache_leases::begin(group_map::value_type& entry, const wire::poll_cache& request) {
+  auto& [id, group] = entry;
   auto& c = caches_[request.cache];
   touch(c);
   const bool follows = request.prefix.has_value();
@@ -57,6 +65,7 @@ std::string cache_leases::begin(call_id id, const wire::poll_cache& request, boo
   const auto from = own == request.leases.end() ? wire::cache_position() : *own;
   if (request.release) {
     c.leases.erase(from.lease);
+    group.due = group.arrived;
     return {};
   }
   if (from.lease != 0) {
@@ -72,17 +81,25 @@ std::string cache_leases::begin(call_id id, const wire::poll_cache& request, boo
   const duration staleness = std::min(request.max_staleness, wire::max_cache_lease);
   // Behind a load balancer, the client must return to each of its nodes before the lease there expires.
   const auto wait = staleness / (polls_per_lease * std::max<std::ptrdiff_t>(1, std::ssize(request.leases)));
-  const auto now = ctx_.now.steady;
-  c.polls.emplace(id, pending_poll{from, staleness, now, at_once ? now : now + wait, request.settings, follows});
+  group.due = std::min(group.due, group.arrived + wait);
+  // The next request of such a client may reach another node. Nor may news for other caches let a lease run out.
+  if (request.leases.size() > 1) group.partial_until = group.arrived;
+  if (from.lease != 0)
+    group.partial_until = std::min(group.partial_until, c.leases.at(from.lease).expiry - staleness / 2);
+  c.polls.emplace(id, pending_poll{from, staleness, request.settings, follows});
   return {};
 }
 
 bool cache_leases::cancel(call_id id) {
   const auto call = calls_.extract(id);
-  if (!call) return false;
-  for (const auto& name : call.mapped().caches)
-    if (const auto c = caches_.find(name); c != caches_.end()) c->second.polls.erase(id);
-  return true;
+  if (call) forget(groups_.find(call.mapped()));
+  return !call.empty();
+}
+
+void cache_leases::forget(group_map::iterator group) {
+  for (const auto& poll : group->second.unanswered)
+    if (const auto c = caches_.find(poll.cache); c != caches_.end()) c->second.polls.erase(group->first);
+  groups_.erase(group);
 }
 
 // Clients keep no times. They get a copy only if it is later than everything before it, and otherwise only invalidate
@@ -132,8 +149,8 @@ void cache_leases::reset(leased_cache& c) {
   touch(c);
 }
 
-instant cache_leases::expiry_of(const pending_poll& p, instant verified) const {
-  return std::min({p.arrived, verified, p.follows ? confirmed_ : never}) + p.max_staleness;
+instant cache_leases::expiry_of(const pending_poll& p, instant arrived, instant verified) const {
+  return std::min({arrived, verified, p.follows ? confirmed_ : never}) + p.max_staleness;
 }
 
 std::set<std::uint64_t> cache_leases::settings_of(const std::string& cache) const {
@@ -156,26 +173,27 @@ bool cache_leases::hold(const acknowledgement& a) {
 
 std::vector<cache_leases::acknowledgement> cache_leases::settle(const verification& verified) {
   const auto now = ctx_.now.steady;
-  std::set<call_id> due;
   for (auto& [name, c] : caches_) {
     if (c.wake > now) continue;
     drop_expired(c);
-    if (c.polls.empty()) continue;
-    const auto as_of = verified(name);
-    for (const auto& [id, p] : c.polls) {
-      const bool has_news = c.leases.contains(p.from.lease) ? p.from.position < c.position : expiry_of(p, as_of) > now;
-      if (has_news || p.due <= now) due.insert(id);
-    }
+    if (!c.polls.empty()) find_news(name, c, verified(name));
   }
-  for (const auto id : due) respond(id, verified);
+  for (auto next = groups_.begin(); next != groups_.end();) {
+    const auto it = next++;
+    const auto& group = it->second;
+    if (group.call && (group.due <= now || !group.with_news.empty()))
+      respond(it, verified);
+    else if (group.end() <= now)
+      forget(it);
+  }
 
   std::vector<acknowledgement> released;
   wake_ = never;
+  for (const auto& [id, group] : groups_) wake_ = std::min(wake_, group.end());
   for (auto it = caches_.begin(); it != caches_.end();) {
     auto& c = it->second;
     if (c.wake <= now) {
       c.wake = never;
-      for (const auto& [id, p] : c.polls) c.wake = std::min(c.wake, p.due);
       release(c, released);
     }
     wake_ = std::min(wake_, c.wake);
@@ -190,29 +208,50 @@ void cache_leases::drop_expired(leased_cache& c) const {
   std::erase_if(c.leases, [&](const auto& entry) { return entry.second.expiry <= ctx_.now.steady; });
 }
 
-void cache_leases::respond(call_id id, const verification& verified) {
-  auto call = std::move(calls_.extract(id).mapped());
-  auto& leases = call.response.leases;
-  std::size_t change_bytes = 0;
-  for (std::size_t i = 0; i < leases.size(); ++i) {
-    const auto c = caches_.find(call.caches[i]);
-    if (c == caches_.end()) continue;
-    const auto p = c->second.polls.extract(id);
-    if (!p) continue;
-    touch(c->second);
-    drop_expired(c->second);
-    leases[i] = grant(c->second, p.mapped(), expiry_of(p.mapped(), verified(c->first)));
-    // A response carries no more changes than one cache retains. The client clears the remaining caches instead.
-    change_bytes += leases[i].payload_size();
-    if (change_bytes > max_change_history_bytes && !std::exchange(leases[i].changes, {}).empty())
-      leases[i].reset = true;
+void cache_leases::find_news(const std::string& name, leased_cache& c, instant verified) {
+  for (const auto& [id, p] : c.polls) {
+    const bool has_lease = c.leases.contains(p.from.lease);
+    if (has_lease && p.from.position == c.position) continue;
+    auto& group = groups_.at(id);
+    if (has_lease || expiry_of(p, group.arrived, verified) > ctx_.now.steady) group.with_news.insert(name);
   }
-  if (call.is_list) return ctx_.reply(id, std::move(call.response));
-  if (!leases.front().refusal.empty()) return ctx_.refuse(id, errc::limit, leases.front().refusal);
-  ctx_.reply(id, std::move(leases.front()));
 }
 
-wire::cache_lease cache_leases::grant(leased_cache& c, const pending_poll& p, instant expiry) {
+// The work for a partial response depends on the caches with news, and hardly on the size of the group.
+void cache_leases::respond(group_map::iterator it, const verification& verified) {
+  auto& [id, group] = *it;
+  const bool is_partial = id.first != 0 && ctx_.now.steady < std::min(group.due, group.partial_until);
+  const auto with_news = std::exchange(group.with_news, {});
+  wire::cache_lease_list response;
+  std::size_t change_bytes = 0;
+  std::erase_if(group.unanswered, [&](wire::cache_lease& poll) {
+    if (is_partial && poll.refusal.empty() && !with_news.contains(poll.cache)) return false;
+    auto& out = response.leases.emplace_back();
+    if (const auto c = caches_.find(poll.cache); c != caches_.end())
+      if (const auto p = c->second.polls.extract(id))
+        out = grant(c->second, p.mapped(), group.arrived, verified(c->first));
+    // A response carries no more changes than one cache retains. The client clears the remaining caches instead.
+    change_bytes += out.payload_size();
+    if (change_bytes > max_change_history_bytes && !std::exchange(out.changes, {}).empty()) out.reset = true;
+    out.cache = poll.cache;
+    out.refusal = poll.refusal;
+    return true;
+  });
+  const auto call = *std::exchange(group.call, std::nullopt);
+  const bool is_list = group.is_list;
+  calls_.erase(call);
+  response.keeps_others = !group.unanswered.empty();
+  if (!response.keeps_others) groups_.erase(it);
+  if (is_list) return ctx_.reply(call, std::move(response));
+  auto& only = response.leases.front();
+  if (!only.refusal.empty()) return ctx_.refuse(call, errc::limit, only.refusal);
+  ctx_.reply(call, std::move(only));
+}
+
+wire::cache_lease cache_leases::grant(leased_cache& c, const pending_poll& p, instant arrived, instant verified) {
+  touch(c);
+  drop_expired(c);
+  const auto expiry = expiry_of(p, arrived, verified);
   const bool is_new = !c.leases.contains(p.from.lease), is_valid = expiry > ctx_.now.steady;
   wire::cache_lease out;
   if (is_new && !is_valid) return out;
@@ -221,7 +260,7 @@ wire::cache_lease cache_leases::grant(leased_cache& c, const pending_poll& p, in
   granted.expiry = std::max(granted.expiry, expiry);
   if (p.settings != 0) granted.settings = p.settings;
   if (is_valid)
-    out.valid = std::chrono::floor<wire::milliseconds>(scaled(expiry - p.arrived, 1.0 - ctx_.opt->clock_rate_error));
+    out.valid = std::chrono::floor<wire::milliseconds>(scaled(expiry - arrived, 1.0 - ctx_.opt->clock_rate_error));
   const auto missed = c.position - p.from.position;
   out.reset = is_new || missed > c.history.size();
   if (out.reset) return out;

@@ -9,8 +9,8 @@
 #include <map>
 #include <optional>
 #include <set>
-#include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "kernel/context.hpp"
@@ -35,7 +35,7 @@ class cache_leases {
       : ctx_(c), inherited_until_(was_grantor ? c.now.steady + wire::max_cache_lease : instant::min()) {}
 
   /// Responds with a cache_lease_list, or without `is_list` with the cache_lease of the only poll.
-  void poll(call_id, std::span<const wire::poll_cache>, bool is_list, const admission&);
+  void poll(call_id, const wire::poll_caches&, bool is_list, const admission&);
   bool cancel(call_id);
   void record(const std::string& cache, const std::optional<std::string>& key, const std::string& mark,
               const std::optional<wire::cache_copy>&);
@@ -68,7 +68,6 @@ class cache_leases {
   struct pending_poll {
     wire::cache_position from;
     duration max_staleness{};
-    instant arrived, due;
     std::uint64_t settings = 0;
     bool follows = false;
   };
@@ -76,11 +75,20 @@ class cache_leases {
     wire::cache_change change;
     bool is_commit = false;  // Only a caller that may read the prefix learns of it.
   };
-  struct open_call {
-    std::vector<std::string> caches;
-    wire::cache_lease_list response;  // It has one lease for each cache.
+  /// A group that cannot be resumed has no secret id, and is identified by its only call.
+  using group_id = std::pair<std::uint64_t, call_id>;
+  /// The polls of one request, and of the requests that resume it.
+  struct poll_group {
+    std::optional<call_id> call;  // There is none between a partial response and the next request.
+    instant arrived, due = never;
+    instant partial_until = never;              // From then on, any response renews all leases.
+    std::vector<wire::cache_lease> unanswered;  // So far, these have only the cache's name and a refusal.
+    std::set<std::string> with_news;
     bool is_list = false;
+
+    instant end() const { return call ? due : due + wire::max_cache_lease; }
   };
+  using group_map = std::map<group_id, poll_group>;
   struct held_acknowledgement {
     acknowledgement what;
     std::uint64_t position = 0;
@@ -91,7 +99,7 @@ class cache_leases {
     std::deque<recorded_change> history;
     std::size_t history_bytes = 0;
     std::map<std::uint64_t, lease> leases;
-    std::map<call_id, pending_poll> polls;
+    std::map<group_id, pending_poll> polls;
     std::deque<held_acknowledgement> held;
     instant wake = never;
     std::uint64_t invalidated = 0;  // This is the time of the last invalidation that had no time of its own.
@@ -100,14 +108,15 @@ class cache_leases {
 
   std::uint64_t wall_microseconds() const { return ctx_.now.wall.time_since_epoch().count() * 1'000; }
   void touch(leased_cache& c) { wake_ = c.wake = ctx_.now.steady; }
-  result<void> check(std::span<const wire::poll_cache>) const;
-  std::string begin(call_id, const wire::poll_cache&, bool at_once);
+  std::string begin(group_map::value_type&, const wire::poll_cache&);
   void append(leased_cache&, recorded_change);
   void reset(leased_cache&);
-  instant expiry_of(const pending_poll&, instant verified) const;
+  instant expiry_of(const pending_poll&, instant arrived, instant verified) const;
   void drop_expired(leased_cache&) const;
-  void respond(call_id, const verification&);
-  wire::cache_lease grant(leased_cache&, const pending_poll&, instant expiry);
+  void find_news(const std::string& name, leased_cache&, instant verified);
+  void respond(group_map::iterator, const verification&);
+  void forget(group_map::iterator);
+  wire::cache_lease grant(leased_cache&, const pending_poll&, instant arrived, instant verified);
   void release(leased_cache&, std::vector<acknowledgement>& out);
 
   context& ctx_;
@@ -115,7 +124,8 @@ class cache_leases {
   std::map<std::string, leased_cache> caches_;
   std::multimap<std::string, leased_cache*, std::less<>> by_prefix_;
   instant confirmed_ = instant::min();
-  std::map<call_id, open_call> calls_;
+  group_map groups_;
+  std::map<call_id, group_id> calls_;
   std::size_t held_count_ = 0;
   std::uint64_t newest_copy_ = 0;
   instant wake_ = never;

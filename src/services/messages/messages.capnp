@@ -47,6 +47,7 @@ struct CacheLease {
   reset @2 :Bool;
   changes @3 :List(CacheChange);
   refusal @4 :Text $C.omitEmpty;
+  cache @5 :Text $C.omitEmpty;
 }
 
 # key null (not the same as empty) = the whole cache.

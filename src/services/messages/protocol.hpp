@@ -64,9 +64,10 @@ struct cache_lease {
   bool reset = false;     ///< The client must clear its cache.
   std::vector<cache_change> changes{};
   std::string refusal{};  ///< In a list, this describes the limit that prevented a lease.
+  std::string cache{};
 
   std::size_t payload_size() const {
-    std::size_t n = 0;
+    std::size_t n = cache.size();
     for (const auto& change : changes) n += change.size();
     return n;
   }
@@ -74,6 +75,7 @@ struct cache_lease {
 
 struct cache_lease_list {
   std::vector<cache_lease> leases{};  ///< They are in the order of the polls.
+  bool keeps_others = false;          ///< The node has kept the group's other polls for the next request.
 
   std::size_t payload_size() const {
     std::size_t n = 0;
@@ -184,9 +186,12 @@ struct poll_cache {
   static constexpr operation traits() { return {access_mode::privileged_read, prerequisite::none, admitted::normally}; }
 };
 
-/// Polls several distinct caches. The node responds for all of them as soon as it would respond for one.
+/// Polls several distinct caches. The node responds as soon as it would respond for one.
 struct poll_caches {
   std::vector<poll_cache> polls{};
+  /// With a secret id, an early response covers only the caches that have news, and the node keeps the other polls.
+  std::uint64_t group = 0;
+  bool resumes = false;  ///< The request also repeats the polls that the node has kept for the group.
 
   using response_type = cache_lease_list;
   static constexpr operation traits() { return poll_cache::traits(); }

@@ -19,8 +19,8 @@ void message_service::on_call(const admitted_call& c, wire::request& r) {
                [&](const wire::invalidate_cache& x) {
                  x.guard ? invalidate_fenced(c, x) : bus.invalidate(c.id, x, c.deadline);
                },
-               [&](wire::poll_cache& x) { poll_caches(c, {std::move(x)}, false); },
-               [&](wire::poll_caches& x) { poll_caches(c, std::move(x.polls), true); },
+               [&](wire::poll_cache& x) { poll_caches(c, {.polls = {std::move(x)}}, false); },
+               [&](wire::poll_caches& x) { poll_caches(c, std::move(x), true); },
                [&](const wire::list_caches&) { k.ctx.reply(c.id, wire::cache_list{bus.caches(~0ull)}); },
                [&](const wire::publish& x) { bus.publish(c.id, x); },
                [&](const wire::listen& x) { bus.listen(c.id, x); },
@@ -30,10 +30,10 @@ void message_service::on_call(const admitted_call& c, wire::request& r) {
            });
 }
 
-void message_service::poll_caches(const admitted_call& c, std::vector<wire::poll_cache> polls, bool is_list) {
+void message_service::poll_caches(const admitted_call& c, wire::poll_caches request, bool is_list) {
   const auto ready = [this](bool& for_good) { return k.level_for_clients(for_good); };
-  k.early.pass(c, ready, [this, id = c.id, polls = std::move(polls), is_list](duration) {
-    bus.poll_caches(id, polls, is_list);
+  k.early.pass(c, ready, [this, id = c.id, request = std::move(request), is_list](duration) {
+    bus.poll_caches(id, request, is_list);
     if (bus.leases().follows_commits() && !k.reads.is_younger_than(max_confirmation_age)) k.reads.refresh();
   });
 }

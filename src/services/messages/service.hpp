@@ -28,7 +28,7 @@ struct message_service final : service_without_work {
     bus.tell_listeners();
   }
   void announce_invalidations();
-  void poll_caches(const admitted_call&, std::vector<wire::poll_cache>, bool is_list);
+  void poll_caches(const admitted_call&, wire::poll_caches, bool is_list);
   void invalidate_fenced(const admitted_call&, const wire::invalidate_cache&);
 
   kernel& k;

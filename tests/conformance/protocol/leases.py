@@ -66,6 +66,31 @@ def shared_poll(node):
     eventually(lambda: {one["name"] for poll in node.seen(LEASES) for one in caches_in(poll) if one.get("release")} >= {"a", "b"})
 
 
+@rule("Cache leases", "A continuation lists only the caches that got a result, and all are listed when it ends")
+def continued_poll(node):
+    leases = Leases(node)
+    node.on(LEASES, leases)
+    client = node.connect()
+    caches = [client.cache(name=name, max_entries=10) for name in "abc"]
+    before = [cached(cache, "k") for cache in caches]
+    # The continuations form a chain. The last step ends it without a result for the other caches, as another node would.
+    steps, listed = {"0": ("b", "7"), "7": ("c", "8"), "8": ("c", None)}, {}
+
+    def respond(poll):
+        step = poll.headers.get("coterie-continuation")
+        if "8" in listed or step is None or (step == "0" and names(poll) != ["a", "b", "c"]):
+            return leases(poll)
+        listed[step], (name, following) = names(poll), steps[step]
+        item = leases.grant | {"name": name, "position": 0, "invalidated": [{"key": "k"}]}
+        ok(items=[item], **({"continuation": following} if following else {}))(poll)
+
+    node.on(LEASES, respond)
+    last = node.wait(LEASES, lambda poll: poll.headers.get("coterie-continuation") == "8")
+    after = node.wait(LEASES, lambda poll: node.requests.index(poll) > node.requests.index(last) and len(names(poll)) > 1)
+    equal((listed, names(after), after.headers["coterie-continuation"]), ({"0": ["a", "b", "c"], "7": ["b"], "8": ["c"]}, ["a", "b", "c"], "0"))
+    equal([cache.load(key="k") == old for cache, old in zip(caches, before)], [True, False, False])
+
+
 @rule("Cache leases", "A cache is bypassed when its lease ends, and cleared by a late extension", slow=True, timing=True)
 def expired_lease(node):
     leases = Leases(node)

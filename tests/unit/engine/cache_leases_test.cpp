@@ -208,6 +208,100 @@ TEST_CASE("one poll renews the leases of all its caches when one of them changes
   CHECK(w.completes(id, 20ms));
 }
 
+namespace {
+/// A client of node 1 whose group has received the news of the cache "c", while the node keeps the poll of "idle".
+struct partly_answered_group : leased_cluster {
+  static constexpr std::uint64_t group = 77;
+  partly_answered_group() : leased_cluster(2) {
+    idle = expect<wire::cache_lease>(ask(1, wire::poll_cache{"idle"})).at;
+    const auto polling = call(1, wire::poll_caches{{{"idle", {idle}}, {"c", {subscribe(1)}}}, group});
+    began = now().steady;
+    run(100ms);
+    invalidation = invalidate(0);
+    const auto news = response_to(polling, 50ms);
+    REQUIRE((news.keeps_others && news.leases.size() == 1));
+    REQUIRE((news.leases[0].cache == "c" && news.leases[0].changes.size() == 1));
+    busy = news.leases[0].at;
+  }
+  engine::call_id resume(std::vector<wire::poll_cache> more = {}) {
+    more.push_back({"c", {busy}});
+    return call(1, wire::poll_caches{std::move(more), group, true});
+  }
+  wire::cache_lease_list response_to(engine::call_id id, duration limit) {
+    REQUIRE(run_until([&] { return answers(id).over; }, limit));
+    return expect<wire::cache_lease_list>(answers(id).list.front());
+  }
+
+  wire::cache_position idle, busy;
+  engine::call_id invalidation;
+  instant began;
+};
+}  // namespace
+
+TEST_CASE("the kept polls of a group are renewed on time, counting from the request that resumes it") {
+  partly_answered_group w;
+  CHECK_FALSE(w.completes(w.invalidation, 200ms));
+  const auto resumed = w.resume();
+  CHECK(w.completes(w.invalidation, 20ms));
+  const auto all = w.response_to(resumed, 1s);
+  CHECK(w.now().steady - w.began < wire::max_cache_lease / 4 + 20ms);
+  REQUIRE((!all.keeps_others && all.leases.size() == 2));
+  CHECK((all.leases[0].cache == "idle" && all.leases[0].at.lease == w.idle.lease && !all.leases[0].reset));
+  CHECK(all.leases[0].valid == all.leases[1].valid);
+  CHECK((all.leases[0].valid > 1s && all.leases[0].valid <= wire::max_cache_lease));
+}
+
+TEST_CASE("news that arrives between two requests of a group is sent at once, and waits for its acknowledgement") {
+  partly_answered_group w;
+  const auto waiting = w.call(0, wire::invalidate_cache{"idle", "k", true}, 60s);
+  w.run(50ms);
+  const auto news = w.response_to(w.resume(), 5ms);
+  REQUIRE((news.keeps_others && news.leases.size() == 1));
+  CHECK((news.leases[0].cache == "idle" && news.leases[0].changes.size() == 1));
+  CHECK_FALSE(w.completes(waiting, 50ms));
+  w.call(1, wire::poll_caches{{{"idle", {news.leases[0].at}}}, w.group, true});
+  CHECK(w.completes(waiting, 20ms));
+}
+
+TEST_CASE("a group that is resumed after its time gets a response for all caches at once") {
+  partly_answered_group w;
+  w.run(wire::max_cache_lease / 4);
+  const auto all = w.response_to(w.resume(), 5ms);
+  CHECK((!all.keeps_others && all.leases.size() == 2 && !all.leases[0].reset));
+}
+
+TEST_CASE("news renews all leases of a group if one is half over, or if the client uses several nodes") {
+  partly_answered_group w;
+  std::vector<wire::cache_position> idle{w.idle};
+  SECTION("half over") { w.run(wire::max_cache_lease / 2); }
+  SECTION("several nodes") { idle.push_back({12'345, 0}); }
+  const auto polling = w.call(1, wire::poll_caches{{{"idle", idle}, {"c", {w.busy}}}, w.group + 1});
+  w.invalidate(0);
+  const auto all = w.response_to(polling, 50ms);
+  CHECK((!all.keeps_others && all.leases.size() == 2 && !all.leases[0].reset));
+}
+
+TEST_CASE("a request replaces the kept poll of a cache that it lists") {
+  partly_answered_group w;
+  const auto all = w.response_to(w.resume({{.cache = "idle", .leases = {w.idle}, .release = true}}), 5ms);
+  REQUIRE((!all.keeps_others && all.leases.size() == 2));
+  CHECK((all.leases[0].cache == "idle" && all.leases[0].at.lease == 0));
+}
+
+TEST_CASE("a request for a group that has ended or is in use gets a response at once, for its own polls") {
+  partly_answered_group w;
+  SECTION("abandoned") {
+    w.run(1s);
+    w.busy = w.poll(1, {w.busy}).at;
+    w.run(1200ms);
+  }
+  SECTION("in use") { w.resume(); }
+  SECTION("cancelled") { w.cancel(1, w.resume()); }
+  const auto own = w.response_to(w.resume(), 5ms);
+  REQUIRE((!own.keeps_others && own.leases.size() == 1));
+  CHECK((own.leases[0].cache == "c" && own.leases[0].at.lease == w.busy.lease && !own.leases[0].reset));
+}
+
 TEST_CASE("a poll of several caches carries a bounded amount of changes, and resets the other caches") {
   leased_cluster w(1);
   const auto first = expect<wire::cache_lease_list>(w.ask(0, wire::poll_caches{{{"a"}, {"b"}}})).leases;

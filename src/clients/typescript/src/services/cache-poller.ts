@@ -21,8 +21,13 @@ const RELEASE_MS = 500;
 /** A poll that lacks a new cache is restarted after this time, in which more caches may open. */
 const JOIN_MS = 20;
 
-type Item = Renewal | { error: Problem };
+type Item = (Renewal | { error: Problem }) & { name?: string };
 type Element = Poll & PollFields & { name: string };
+
+interface Response {
+  items: Item[];
+  continuation?: string;
+}
 
 interface Member {
   lease: CacheLease;
@@ -31,12 +36,20 @@ interface Member {
   leave: (error: Error) => void;
 }
 
+/** The members whose polls a node has received, and the continuation if it keeps some of them. */
+interface Group {
+  members: Map<string, Member>;
+  continuation?: string | undefined;
+}
+
 export class CachePoller {
   readonly #transport: Transport;
   readonly #streak: FailureStreak;
   /** All caches by name, and those among them that the long poll is to renew. */
   readonly #members = new Map<string, Member>();
   readonly #polled = new Set<Member>();
+  /** The polled members for which the node has no poll, if it keeps those of the others. */
+  readonly #answered = new Set<Member>();
   /** The work that waits for the second connection. */
   readonly #joining = new Set<Member>();
   readonly #releases: { element: Element; done: () => void }[] = [];
@@ -74,6 +87,7 @@ export class CachePoller {
           this.#members.delete(lease.name);
           this.#joining.delete(member);
           this.#polled.delete(member);
+          this.#answered.delete(member);
           if (this.#polled.size === 0) this.#current?.scope.abort();
           reject(error);
         },
@@ -125,7 +139,10 @@ export class CachePoller {
     const members = [...this.#joining];
     this.#joining.clear();
     await this.#renew(members, undefined);
-    for (const member of members) if (this.#has(member)) this.#polled.add(member);
+    for (const member of members.filter((one) => this.#has(one))) {
+      this.#polled.add(member);
+      this.#answered.add(member);
+    }
     const current = this.#current;
     if (current?.mayRestart) later(JOIN_MS, () => { current.scope.abort(); }).unref();
     if (!this.#isPolling) void this.#keepPolling();
@@ -133,28 +150,38 @@ export class CachePoller {
 
   async #keepPolling(): Promise<void> {
     this.#isPolling = true;
+    let group: Group = { members: new Map() };
     for (let mayRestart = true; this.#polled.size > 0; ) {
       const scope = new Scope();
       this.#current = { scope, mayRestart };
-      const hasFailed = !await this.#renew([...this.#polled], scope);
+      if (this.#answered.size === 0 || !group.continuation) group = { members: new Map() };
+      const members = [...group.continuation ? this.#answered : this.#polled];
+      this.#answered.clear();
+      const hasFailed = !await this.#renew(members, scope, group);
       this.#current = undefined;
       mayRestart = !scope.aborted;
+      if (hasFailed) group.continuation = undefined;
       if (hasFailed && !scope.aborted) await pause(RETRY_MS, new Scope(), { background: true });
     }
     this.#isPolling = false;
   }
 
   /** Polls once for these caches, and returns whether the node has served them. */
-  async #renew(members: Member[], signal: Signal | undefined): Promise<boolean> {
+  async #renew(members: Member[], signal: Signal | undefined, group?: Group): Promise<boolean> {
     const maxLeases = Math.floor((MAX_BYTES / members.length - CACHE_BYTES) / LEASE_BYTES);
     const elements = members.map(({ lease }) =>
       ({ name: lease.name, ...lease.fields, ...lease.poll(maxLeases) }));
+    for (const member of members) group?.members.set(member.lease.name, member);
     const course = { signal, background: true, timeoutMs: Infinity, streak: this.#streak };
+    const headers = group && { "Coterie-Continuation": group.continuation ?? "0" };
     try {
-      await this.#send(elements, course, (items, sentAt) => {
-        const granted = members.map((member, i) => this.#apply(member, items[i], sentAt));
+      await this.#send(elements, course, ({ items, continuation }, sentAt) => {
+        const hasNames = items[0]?.name !== undefined;
+        const owners = hasNames ? items.map(({ name = "" }) => group?.members.get(name)) : members;
+        const granted = owners.map((one, i) => !!one && this.#apply(one, items[i], sentAt));
         if (granted.includes(false)) throw noLease();
-      });
+        if (group) group.continuation = continuation;
+      }, headers);
       return true;
     } catch (error) {
       if (signal?.aborted) return false;
@@ -172,6 +199,7 @@ export class CachePoller {
     if ("error" in item) {
       member.leave(errorOf(item.error));
     } else if (this.#has(member)) {
+      if (this.#polled.has(member)) this.#answered.add(member);
       return member.lease.apply(item, sentAt);
     } else if (item.lease !== null) {
       // The cache was closed during the poll, which has renewed its lease or obtained another.
@@ -185,7 +213,8 @@ export class CachePoller {
   #send(
     caches: Element[],
     limits: Omit<Course, "kind">,
-    onItems: (items: Item[], sentAt: number) => void,
+    onResponse: (response: Response, sentAt: number) => void,
+    headers?: Record<string, string>,
   ): Promise<void> {
     const waitMs = Math.min(...caches.map((cache) => cache.maxStalenessMs)) / 4;
     const [path, body] = ["leases/caches", toJson({ caches })];
@@ -193,9 +222,9 @@ export class CachePoller {
     return this.#transport.persist({ ...course, kind: "free" }, async (turn) => {
       const sentAt = leaseTime();
       const { json } = await turn.endpoint.call(
-        { method: "POST", path, body, waitMs, returns: ["items"] }, turn);
+        { method: "POST", path, body, waitMs, returns: ["items"] }, turn, headers);
       this.#endpoint = turn.endpoint;
-      onItems((json as { items: Item[] }).items, sentAt);
+      onResponse(json as Response, sentAt);
     });
   }
 }

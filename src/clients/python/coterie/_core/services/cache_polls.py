@@ -45,7 +45,8 @@ class _Group:
     def __init__(self, client: Client, groups: list[_Group], node: Node, waits: bool) -> None:
         self.kind = node, waits
         self.waiting: dict[str, _Poll] = {}
-        self.sent: dict[str, _Poll] = {}
+        self.sent: dict[str, _Poll] = {}  # This includes the polls that the node keeps.
+        self.has_open_request = False
         self._transport = client.transport
         self._groups = groups
         self._task = client.spawn(self._run())
@@ -66,31 +67,45 @@ class _Group:
                     self._end()
 
     async def _run(self) -> None:
-        while self.waiting:
-            self.sent, self.waiting = self.waiting, {}
-            polls = list(self.sent.values())
+        continuation = None
+        while self.waiting or self.sent:
+            if not (continuation and self.waiting):
+                continuation, self.waiting, self.sent = None, self.sent | self.waiting, {}
+            polls, self.waiting = self.waiting, {}
+            self.sent |= polls
+            self.has_open_request = True
             try:
-                await self._exchange(polls)
+                continuation = await self._exchange(polls, continuation)
             except Error as error:
-                _fail(polls, error)
-            self.sent = {}
+                _fail(list(self.sent.values()), error)
+                continuation, self.sent = None, {}
+            self.has_open_request = False
             await asyncio.sleep(0)  # The caches apply their responses, and poll again.
         self._end()
 
-    async def _exchange(self, polls: list[_Poll]) -> None:
+    async def _exchange(self, polls: dict[str, _Poll], continuation: str | None) -> str | None:
+        """Returns the next continuation, if the node keeps the polls that it has not answered."""
         node, waits = self.kind
-        reply, sent = await _send(self._transport, node, polls, lambda elements: Request(
-            "POST", "leases/caches", body=b'{"caches":[%b]}' % b",".join(elements),
-            path=Path.PINNED if waits else Path.ALONE))
+        reply, sent = await _send(
+            self._transport, node, list(polls.values()), lambda elements: Request(
+                "POST", "leases/caches", body=b'{"caches":[%b]}' % b",".join(elements),
+                headers={"Coterie-Continuation": continuation or "0"} if waits else {},
+                path=Path.PINNED if waits else Path.ALONE))
         items = reply.json["items"]
-        if not isinstance(items, list) or len(items) != len(polls) or not all(
+        if not isinstance(items, list) or not all(
                 isinstance(item, dict) and item.keys() & {"lease", "error"} for item in items):
             raise foreign(node, 200)
-        for poll, item in zip(polls, items):
-            if item.get("error"):
+        names = [item["name"] for item in items if "name" in item] or list(polls)
+        if len(names) != len(items):
+            raise foreign(node, 200)
+        for name, item in zip(names, items):
+            poll = self.sent.pop(name, None)
+            if poll and item.get("error"):
                 _fail([poll], error_of(item["error"]))
-            elif not poll.outcome.done():
+            elif poll and not poll.outcome.done():
                 poll.outcome.set_result(Polled(item, sent))
+        following: str | None = reply.json.get("continuation")
+        return following
 
     def _end(self, _: object = None) -> None:
         if self in self._groups:
@@ -145,7 +160,7 @@ class CachePolls:
     async def _poll_together(self, node: Node, name: str, waits: bool, poll: _Poll) -> Polled:
         usable = [one for one in self._groups
                   if one.kind == (node, waits) and one.has_room_for(name)]
-        group = (min(usable, key=lambda one: bool(one.sent)) if usable
+        group = (min(usable, key=lambda one: one.has_open_request) if usable
                  else _Group(self._client, self._groups, node, waits))
         group.waiting[name] = poll
         try:

@@ -13,6 +13,7 @@ import coterie.internal.transport.Retrier;
 import coterie.internal.transport.Transport;
 import java.time.Duration;
 import java.util.Collections;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -37,6 +38,9 @@ final class CachePoll extends Retrier {
   private int nameCharacters;
   /** The caches in the open request, or null if there is none. */
   private List<CacheLease> asked;
+  /** The members at the last request that listed all of them. The node keeps the unanswered. */
+  private Map<String, CacheLease> group = Map.of();
+  private boolean membersChanged;
   private long sentAt;
   private boolean started;
   /** Whether the open request is a replacement, or is about to get one. */
@@ -83,6 +87,7 @@ final class CachePoll extends Retrier {
   /** Adds a cache. `node` is where a new poll starts, or null for the preferred node. */
   void add(CacheLease lease, Address node) {
     members.put(lease.name(), lease);
+    membersChanged = true;
     nameCharacters += lease.name().length();
     if (!started) {
       started = true;
@@ -95,6 +100,7 @@ final class CachePoll extends Retrier {
 
   void remove(CacheLease lease) {
     members.remove(lease.name());
+    membersChanged = true;
     nameCharacters -= lease.name().length();
     if (members.isEmpty()) {
       stop();
@@ -124,25 +130,34 @@ final class CachePoll extends Retrier {
 
   @Override
   protected void attempt() {
-    asked = List.copyOf(members.values());
+    group = new HashMap<>(members);
+    membersChanged = false;
+    poll(List.copyOf(members.values()), "0");
+  }
+
+  private void poll(List<CacheLease> leases, String continuation) {
+    asked = leases;
     sentAt = Clock.now();
     var wait = asked.stream().map(CacheLease::maxStaleness).min(Duration::compareTo).orElseThrow();
     long now = System.nanoTime();
     var deadline = asked.stream().map(CacheLease::firstDeadline).filter(Objects::nonNull)
         .findFirst().map(first -> now + Math.max(first - now, transport.shortestAttempt()));
-    send(request(asked).in(Lane.DIRECT),
+    var request = request(asked).in(Lane.DIRECT);
+    send(kind == Kind.SHARED ? request.header("Coterie-Continuation", continuation) : request,
         wait.toNanos() / 4 + transport.options().attemptTimeout(), deadline.orElse(null));
   }
 
   @Override
   public void onAnswer(Response response) {
     var items = response.json().objects("items", Function.identity());
-    if (items.size() != asked.size()) {
+    var leases = items.isEmpty() || !items.get(0).has("name") ? asked : items.stream()
+        .map(item -> group.get(item.text("name"))).filter(Objects::nonNull).toList();
+    if (items.size() != leases.size()) {
       onError(new Failure(new Problem("bad_answer", "the response to a cache poll has "
-          + items.size() + " items instead of " + asked.size()), Failure.Kind.UNSURE, 0));
+          + items.size() + " items instead of " + leases.size()), Failure.Kind.UNSURE, 0));
       return;
     }
-    var leases = finishRequest();
+    finishRequest();
     boolean grantsAny = items.stream().anyMatch(item -> item.has("lease"));
     for (int i = 0; i < items.size(); i++) {
       if (members.get(leases.get(i).name()) == leases.get(i)) {
@@ -154,7 +169,8 @@ final class CachePoll extends Retrier {
     }
     if (grantsAny || Collections.disjoint(leases, new HashSet<>(members.values()))) {
       attempts().reset();
-      attempt();
+      response.json().optionalText("continuation").filter(any -> !membersChanged)
+          .ifPresentOrElse(continuation -> poll(leases, continuation), this::attempt);
     } else {
       // Behind a load balancer, only a new connection can reach another node.
       transport.dropConnections(node());
@@ -178,12 +194,10 @@ final class CachePoll extends Retrier {
     }
   }
 
-  private List<CacheLease> finishRequest() {
-    var leases = asked;
+  private void finishRequest() {
     asked = null;
     replaced = false;
     replacement.cancel();
-    return leases;
   }
 
   private void onItem(CacheLease lease, Json item, boolean grantsAny) {
