@@ -15,6 +15,7 @@ from ...records import Duration, Guard
 
 Json = Dict[str, Any]
 T = TypeVar("T")
+_Convert = Callable[[Any], Any]
 
 _ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
 
@@ -122,38 +123,46 @@ def json_of(record: Any) -> Json:
 
 
 def parse(kind: type[T], members: Json) -> T:
-    """Takes the fields of a record from NAME, NAME_ms or NAME_hex, and ignores the rest."""
-    fields: Json = {}
+    """Takes each field of a record from one of NAME, NAME_ms and NAME_hex, and ignores the rest."""
     record: Any = kind
-    for name, key, key_ms, key_hex, is_bytes, convert in _readers(record):
-        if members.get(key_ms) is not None:
-            fields[name] = members[key_ms] / 1000
-        elif key_hex in members:
-            data = bytes.fromhex(members[key_hex])
-            fields[name] = data if is_bytes else data.decode(errors="surrogateescape")
-        else:
-            fields[name] = convert(members.get(key))
+    defaults, readers = _readers(record)
+    fields = defaults.copy()
+    for key, value in members.items():
+        if value is not None and key in readers:
+            name, convert = readers[key]
+            fields[name] = convert(value) if convert else value
     return kind(**fields)
 
 
 @functools.lru_cache(maxsize=None)
-def _readers(kind: Any) -> list[tuple[str, str, str, str, bool, Callable[[Any], Any]]]:
-    return [(name, key, key + "_ms", key + "_hex", hint is bytes, _converter(hint))
-            for name, (key, hint) in _members(kind).items()]
+def _readers(kind: Any) -> tuple[Json, dict[str, tuple[str, _Convert | None]]]:
+    """Returns the fields of a record without members, and each JSON key's field and converter."""
+    defaults: Json = {}
+    readers: dict[str, tuple[str, _Convert | None]] = {}
+    for name, (key, hint) in _members(kind).items():
+        defaults[name] = hint() if hint in (bytes, bool) else None
+        readers[key] = name, _converter(hint)
+        readers[key + "_ms"] = name, lambda count: count / 1000
+        readers[key + "_hex"] = name, bytes.fromhex if hint is bytes else _text_of_hex
+    return defaults, readers
 
 
-def _converter(hint: Any) -> Callable[[Any], Any]:
+def _text_of_hex(digits: str) -> str:
+    return as_text(bytes.fromhex(digits))
+
+
+def _converter(hint: Any) -> _Convert | None:
     if hint is bytes:
-        return lambda value: (value or "").encode()
+        return str.encode
     if hint is bool:
         return bool
     if hint is int:
-        return lambda value: None if value is None else int(value)
+        return int
     if hint is datetime:
-        return lambda value: None if value is None else time_of(value)
+        return time_of
     if get_origin(hint) is list:
         convert = _converter(get_args(hint)[0])
-        return lambda value: None if value is None else [convert(one) for one in value]
+        return lambda items: list(map(convert, items)) if convert else items
     if isinstance(hint, type) and dataclasses.is_dataclass(hint):
-        return lambda value: None if value is None else parse(hint, value)
-    return lambda value: value
+        return functools.partial(parse, hint)
+    return None
