@@ -14,7 +14,7 @@ from pytest import raises
 
 import coterie
 from coterie._core.common import native, waiting
-from coterie._core.services import watches
+from coterie._core.services import cache_store, watches
 from mock_node import Exchange, MockNode
 from support import PATIENCE, LiveCluster, beside, take
 from waiting import eventually
@@ -213,3 +213,15 @@ async def test_idle_workers_do_not_wait_for_every_change_of_the_session(nodes: L
             await cluster.journal(each).process("c")
             await cluster.jobs.runner(each)
         assert len(cluster._client.sessions.latest.bell._waiters) < len(names)
+
+
+def test_a_load_creates_an_event_only_for_waiters_and_they_share_it(
+        cluster: coterie.Cluster, name: str) -> None:
+    go = threading.Event()
+    cache = cluster.loading_cache(name, lambda key: key < MANY or go.wait(PATIENCE), local=True)
+    with counting(cache_store, "Signal") as events:
+        assert all(map(cache.get, range(MANY))) and events.call_count == 0
+        callers = [beside(cache.get, MANY) for _ in range(3)]
+        eventually(lambda: cache.stats().misses == MANY + 3)
+        go.set()
+        assert all(caller.result(PATIENCE) for caller in callers) and events.call_count == 1

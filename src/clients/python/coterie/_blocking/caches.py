@@ -6,7 +6,7 @@ import functools
 from typing import Callable, Generic, Iterable
 
 from .. import aio
-from .._core.services.cache_store import Bounds, Cached, Load, Lookup, Policy
+from .._core.services.cache_store import Bounds, Cached, Load, Policy, Waiter
 from ..aio._caches import K, LocalCache, V
 from .facade import Facade
 from .thread import start_handler
@@ -31,16 +31,17 @@ class LoadingCache(LocalCache[K, V]):
         replica, text = self._replica(), self._encode_key(key)
         if not replica.is_ready():
             self._cluster._thread.run(replica.prepare)
-        lookup = Lookup(replica.store, text)
-        while load := lookup.load_to_await():
-            load.finished.wait()
-        if isinstance(lookup.found, Cached):
-            if refresh := replica.store.begin_refresh(text, lookup.found):
+        found = replica.store.find(text)
+        while isinstance(found, Waiter):
+            found.finished.for_threads.wait()
+            found = found.resume()
+        if isinstance(found, Cached):
+            if refresh := replica.store.begin_refresh(text, found):
                 self._start_refresh(key, refresh)
-            return lookup.found.value
-        with lookup.found:
+            return found.value
+        with found:
             value = self._loader(key)
-            return lookup.found.succeed(value, self._tags(key, value))
+            return found.succeed(value, self._tags(key, value))
 
     def _start_refresh(self, key: K, load: Load[V]) -> None:
         def refresh() -> None:

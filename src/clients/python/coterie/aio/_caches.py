@@ -11,7 +11,7 @@ from .._core.common.runtime import log
 from .._core.common.shapes import as_bytes, checked_name
 from .._core.services import cache_writes
 from .._core.services.cache_feed import Replica
-from .._core.services.cache_store import Bounds, Cached, Load, Lookup, Policy, entry_of
+from .._core.services.cache_store import Bounds, Cached, Load, Policy, Waiter, entry_of
 from .._core.services.owner import Owner, when_collected
 from .._core.session.handlers import registration_context
 from ..errors import BadArgument, Closed
@@ -120,16 +120,17 @@ class LoadingCache(LocalCache[K, V]):
         replica, text = self._replica(), self._encode_key(key)
         if not replica.is_ready():
             await replica.prepare()
-        lookup = Lookup(replica.store, text)
-        while load := lookup.load_to_await():
-            await load.wait()
-        if isinstance(lookup.found, Cached):
-            if refresh := replica.store.begin_refresh(text, lookup.found):
+        found = replica.store.find(text)
+        while isinstance(found, Waiter):
+            await found.finished.wait()
+            found = found.resume()
+        if isinstance(found, Cached):
+            if refresh := replica.store.begin_refresh(text, found):
                 self._start_refresh(key, refresh)
-            return lookup.found.value
-        with lookup.found:
+            return found.value
+        with found:
             value = await self._loader(key)
-            return lookup.found.succeed(value, self._tags(key, value))
+            return found.succeed(value, self._tags(key, value))
 
     def _start_refresh(self, key: K, load: Load[V]) -> None:
         async def refresh() -> None:

@@ -38,10 +38,10 @@ class NearCache(LocalCache[str, bytes]):
         loads: list[Load[bytes]] = []
         try:
             for key in keys:
-                entry, must_load = replica.store.find(key)
+                entry = replica.store.find(key)
                 if isinstance(entry, Cached):
                     found[key] = entry.value
-                elif must_load:
+                elif isinstance(entry, Load):
                     loads.append(entry)
             found.update(await read(caller, [key for key in keys if key not in found]))
             for load in loads:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import enum
 import math
 import uuid
-from collections import Counter, OrderedDict
+from collections import OrderedDict
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any, Generic, Iterable, TypeVar
@@ -16,7 +16,7 @@ from ..common import native
 from ..common.codec import Codec
 from ..common.shapes import Json, as_text, in_seconds, ms
 from ..common.validity import lease_clock
-from ..common.waiting import Bell
+from ..common.waiting import Signal
 
 V = TypeVar("V")
 
@@ -29,6 +29,8 @@ _running: ContextVar[tuple[object, ...]] = ContextVar("coterie_loads", default=(
 
 def encode_key(key: object) -> str:
     """Returns the text that identifies a key in invalidations. It matches the C++ library's."""
+    if type(key) in (str, int):
+        return str(key)
     if isinstance(key, enum.Enum):
         return encode_key(key.value)
     if isinstance(key, (str, bytes)):
@@ -105,61 +107,48 @@ class Load(Generic[V]):
         self.key = key
         self.entry: Cached[V] | None = None
         self.error: Exception | None = None
-        self.finished = native.Latch()
-        self.bell = Bell()
+        self.finished: Signal | None = None  # The first waiter creates it.
         self._store = store
+        self._has_begun = False
 
     def succeed(self, value: V, tags: Iterable[str]) -> V:
         self.entry = entry_of(value, tags)
         return value
 
-    async def wait(self) -> None:
-        await self.bell.until(lambda: self.finished.is_set)
-
-    def result(self) -> Cached[V] | None:
-        if self.error:
-            raise self.error
-        return self.entry
-
     def abandon(self) -> None:
         """Ends a load whose `with` block may never have been entered."""
-        if not self.finished.is_set:
+        if not self._has_begun:
             with self:
                 pass
 
     def __enter__(self) -> None:
-        self._outer = _running.get()
+        self._has_begun, self._outer = True, _running.get()
         _running.set((*self._outer, self))
 
     def __exit__(self, kind: object, error: BaseException | None, trace: object) -> None:
         _running.set(self._outer)
         self.error = error if isinstance(error, Exception) else None
         self._store.finish(self)
-        self.finished.set()
-        self.bell.ring()
+        if self.finished:
+            self.finished._set()
 
 
-class Lookup(Generic[V]):
-    """Decides whether one call of `get` uses an entry, waits for another's load, or loads."""
+class Waiter(Generic[V]):
+    """A caller that has found another caller's load. The store creates it under its lock."""
 
-    def __init__(self, store: Store[V], key: str) -> None:
-        self._store = store
-        self._key = key
-        # Without a lease, a load that began before this call may have missed an invalidation.
-        self._may_share = store.is_trusted()
-        self.found, self._must_load = store.find(key)
+    def __init__(self, load: Load[V], may_share: bool) -> None:
+        self.finished = load.finished = load.finished or Signal(lambda: False)
+        self._load = load
+        self._may_share = may_share
 
-    def load_to_await(self) -> Load[V] | None:
-        """Returns another caller's load, or None once `found` is an entry or this caller's load."""
-        while isinstance(self.found, Load) and not self._must_load:
-            if not self.found.finished.is_set:
-                return self.found
-            if self._may_share and (entry := self.found.result()):
-                self.found = entry
-            else:
-                self._may_share = True
-                self.found, self._must_load = self._store.find(self._key)
-        return None
+    def resume(self) -> Cached[V] | Load[V] | Waiter[V]:
+        """Returns the finished load's entry, raises its error, or else looks for the key again."""
+        load = self._load
+        if self._may_share and load.error:
+            raise load.error
+        if self._may_share and load.entry:
+            return load.entry
+        return load._store.find(load.key, has_waited=True)
 
 
 class Store(Generic[V]):
@@ -177,9 +166,12 @@ class Store(Generic[V]):
         self._lock = native.new_reentrant_lock()  # The finalizer of a value may use the cache.
         self._by_access: OrderedDict[str, Cached[V]] = OrderedDict()
         self._by_write: OrderedDict[str, Cached[V]] = OrderedDict()
+        self._expiries = [(entries, since, ttl) for entries, since, ttl in (
+            (self._by_write, "written", self._write_ttl),
+            (self._by_access, "accessed", self._access_ttl)) if ttl < math.inf]
         self._by_tag: dict[str, set[str]] = {}
         self._loads: dict[str, Load[V]] = {}  # An invalidation removes the loads that it affects.
-        self._counts: Counter[str] = Counter()
+        self._counts = dict.fromkeys(("hits", "misses", "loads", "load_failures", "evictions"), 0)
         self._trusted_until = math.inf if policy.is_local else 0.0
 
     def peek(self, key: str) -> Cached[V] | None:
@@ -200,19 +192,20 @@ class Store(Generic[V]):
             self._counts["hits"] += 1
             return entry
 
-    def find(self, key: str) -> tuple[Cached[V] | Load[V], bool]:
-        """Returns the key's entry or load, and whether the caller must perform that load."""
+    def find(self, key: str, has_waited: bool = False) -> Cached[V] | Load[V] | Waiter[V]:
+        """Returns the key's entry, a load that the caller must perform, or a wait for another's."""
         with self._lock:
             if entry := self.hit(key):
-                return entry, False
+                return entry
             self.expire()
             self._counts["misses"] += 1
             if load := self._loads.get(key):
                 if load in _running.get():
                     raise RuntimeError(f"the loader of cache key {key!r} requested the same key")
-                return load, False
+                # Without a lease, a load that began before the call may have missed a change.
+                return Waiter(load, has_waited or self.is_trusted())
             load = self._loads[key] = Load(self, key)
-            return load, True
+            return load
 
     def begin_refresh(self, key: str, entry: Cached[V]) -> Load[V] | None:
         """Returns a load that the caller must perform in the background, if the entry needs one."""
@@ -243,9 +236,9 @@ class Store(Generic[V]):
         """Replaces the key's entry, and discards the result of a load that is in progress."""
         with self._lock:
             self.invalidate(key)
-            if not self.is_trusted():
-                return
             entry.written = entry.accessed = lease_clock()
+            if entry.written >= self._trusted_until:
+                return
             self._by_access[key] = self._by_write[key] = entry
             for tag in entry.tags:
                 self._by_tag.setdefault(tag, set()).add(key)
@@ -276,12 +269,10 @@ class Store(Generic[V]):
 
     def expire(self) -> None:
         with self._lock:
-            now = lease_clock()
-            for entries, since, ttl in ((self._by_write, "written", self._write_ttl),
-                                        (self._by_access, "accessed", self._access_ttl)):
+            for entries, since, ttl in self._expiries:
                 while entries:
                     key = next(iter(entries))
-                    if now < getattr(entries[key], since) + ttl:
+                    if lease_clock() < getattr(entries[key], since) + ttl:
                         break
                     self._remove(key)
 
