@@ -11,6 +11,7 @@ OWN_KEYS = 20
 settings.configure(SECRET_KEY="bench", COTERIE={"timeout": 120, "session_ttl": 120})
 django.setup()
 
+from coterie._callers import blocking  # noqa: E402
 from coterie.django.cache import CoterieCache  # noqa: E402
 from coterie.django.sessions import SessionStore  # noqa: E402
 
@@ -41,7 +42,9 @@ class Cache(Operations):
     def near_hit(self) -> Step:
         CoterieCache(self.name, {}).set_many(dict.fromkeys(self.keys, self.text))
         cache = CoterieCache(self.name, {"OPTIONS": {"near_cache": {"max_entries": self.count, "max_age": 600}}})
-        cache.get_many(self.keys)
+        near = blocking(cache._near_cache)
+        while cache.get_many(self.keys) and near.hit(cache._key(self.keys[0], None)) is None:
+            pass  # The near cache is bypassed until it has its first lease.
         return lambda _: cache.get(self.keys[0]) == self.text
 
 
