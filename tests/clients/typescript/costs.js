@@ -66,6 +66,29 @@ await test("a cache evicts the same entries as a plain list", () => {
   }
 });
 
+await test("a tag finds its keys however their number grows and shrinks", () => {
+  const store = storeOf();
+  for (const count of range(40)) {
+    for (const kept of range(count + 1)) {
+      // JavaScript callers may return tags that are not strings.
+      for (const i of range(count)) store.set(`k${i}`, i, ["t", null, "t"]);
+      for (const i of range(count - kept)) store.set(`k${i}`, i, range(i).map(String));
+      store.set("last", 0, ["t"]);
+      store.deleteTagged("t");
+      assert.equal(store.size, count - kept);
+      store.clear();
+    }
+  }
+});
+
+await test("tags with few keys need no Set, which would enlarge each entry by a third", () => {
+  const store = storeOf();
+  const { mock: adds } = mock.method(Set.prototype, "add");
+  for (const i of range(100)) store.set(`k${i}`, i, [`pair${i % 50}`, `ten${i % 10}`]);
+  adds.restore();
+  assert.equal(adds.callCount(), 0);
+});
+
 await test("an unused cache frees its expired entries, also after it was empty", async () => {
   for (const limit of ["expireAfterWriteMs", "expireAfterAccessMs"]) {
     const store = storeOf({ [limit]: 1 });

@@ -1,10 +1,27 @@
 // The values of a loading cache, bounded by count and by age. It knows nothing of the cluster.
+import { types } from "node:util";
+
 import { Link, List } from "../common/list.js";
 import { later, now } from "../common/waiting.js";
 
 /** Without writes, expired values are freed in sweeps that are at least this far apart. */
 const SWEEP_MS = 100;
-const NO_TAGS: readonly string[] = [];
+/** A longer list of strings is a `Set`, because each change copies an array. */
+const MAX_ARRAY_LENGTH = 16;
+const NONE: readonly string[] = [];
+
+/** A list in its smallest form. An array costs 48 bytes before its items, and a `Set` 150. */
+type Strings = string | readonly string[] | Set<string>;
+
+/** Never returns the given array, which may change or have spare capacity. */
+function pack(items: readonly string[]): Strings {
+  if (items.length > MAX_ARRAY_LENGTH) return new Set(items);
+  return items.length > 1 ? items.slice() : items[0] ?? NONE;
+}
+
+function unpack(items: Strings): readonly string[] | Set<string> {
+  return Array.isArray(items) || types.isSet(items) ? items : [items as string];
+}
 
 export interface Limits {
   maxEntries: number;
@@ -15,7 +32,7 @@ export interface Limits {
 /** An entry is its own link in the order of use. The link's item is the key. */
 export class Entry<V> extends Link<string> {
   readonly value: V;
-  readonly tags: readonly string[];
+  readonly tags: Strings;
   readonly writtenAt: number;
   usedAt = now();
   /** When the value was written, or its latest refresh began. */
@@ -26,31 +43,34 @@ export class Entry<V> extends Link<string> {
   constructor(key: string, value: V, tags: readonly string[], writtenAt: number) {
     super(key);
     this.value = value;
-    // The application may change its array, which would leave the key in the index of tags.
-    this.tags = tags.length > 0 ? NO_TAGS.concat(tags) : NO_TAGS;
+    this.tags = tags.length > 0 ? pack(NONE.concat(tags)) : NONE;
     this.writtenAt = this.refreshedAt = writtenAt;
   }
 }
 
-/** The keys of each tag. Many tags have only one key, for which a `Set` would be too large. */
+/** The keys of each tag. */
 class TagIndex {
-  readonly #keys = new Map<string, string | Set<string>>();
+  readonly #keys = new Map<string, Strings>();
 
-  keysOf(tag: string): Iterable<string> {
-    const keys = this.#keys.get(tag) ?? [];
-    return typeof keys === "string" ? [keys] : keys;
+  keysOf(tag: string): readonly string[] | Set<string> {
+    return unpack(this.#keys.get(tag) ?? NONE);
   }
 
   add(tag: string, key: string): void {
-    const keys = this.#keys.get(tag);
-    if (typeof keys === "object") keys.add(key);
-    else this.#keys.set(tag, keys === undefined ? key : new Set([keys, key]));
+    const keys = this.keysOf(tag);
+    if (types.isSet(keys)) keys.add(key);
+    else this.#keys.set(tag, pack([...keys, key]));
   }
 
   delete(tag: string, key: string): void {
-    const keys = this.#keys.get(tag);
-    const wasLast = typeof keys === "object" ? keys.delete(key) && keys.size === 0 : keys === key;
-    if (wasLast) this.#keys.delete(tag);
+    const keys = this.keysOf(tag);
+    if (types.isSet(keys) && keys.size > MAX_ARRAY_LENGTH) {
+      keys.delete(key);
+      return;
+    }
+    const rest = [...keys].filter((other) => other !== key);
+    if (rest.length > 0) this.#keys.set(tag, pack(rest));
+    else this.#keys.delete(tag);
   }
 }
 
@@ -87,7 +107,7 @@ export class CacheStore<V> {
     this.#entries.set(key, entry);
     this.#byUse.moveToEnd(entry);
     if (this.#limits.expireAfterWriteMs < Infinity) entry.written = this.#byWrite.push(key);
-    for (const tag of entry.tags) this.#byTag.add(tag, key);
+    for (const tag of unpack(entry.tags)) this.#byTag.add(tag, key);
     this.#sweep(entry.usedAt);
     if (this.size > this.#limits.maxEntries) this.delete(this.#byUse.first ?? key);
   }
@@ -98,7 +118,7 @@ export class CacheStore<V> {
     this.#entries.delete(key);
     entry.remove();
     entry.written?.remove();
-    for (const tag of entry.tags) this.#byTag.delete(tag, key);
+    for (const tag of unpack(entry.tags)) this.#byTag.delete(tag, key);
   }
 
   deleteTagged(tag: string): void {
