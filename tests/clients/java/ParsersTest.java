@@ -5,8 +5,10 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import com.sun.management.ThreadMXBean;
 import coterie.internal.Json;
 import java.io.IOException;
+import java.lang.management.ManagementFactory;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
@@ -91,6 +93,28 @@ final class ParsersTest {
       wire[random.nextInt(wire.length)] = (byte) "09-\t\n :x".charAt(random.nextInt(8));
       assertEquals(parseFrames(wire, wire.length), parseFrames(wire, 1 + random.nextInt(9)));
     }
+  }
+
+  @Test
+  void bodyIsAllocatedOnceAndAnAnnouncedLengthOnlyUpToALimit() throws IOException {
+    for (var head : List.of(OK + "Content-Length: %d\r\n\r\n", "0 200 %d\n")) {
+      assertEquals(1, megabytesToParse(head.formatted(1_000_000), 1_000_000));
+      assertEquals(4, megabytesToParse(head.formatted(60_000_000), 0));
+    }
+  }
+
+  /** Returns how much the parser of a response or a frame allocates while a body arrives. */
+  private static long megabytesToParse(String head, int length) throws IOException {
+    ResponseParser.Sink parser = head.startsWith(OK)
+        ? new ResponseParser(null)::take : new FrameParser(1, (index, frame) -> { });
+    var threads = (ThreadMXBean) ManagementFactory.getThreadMXBean();
+    var piece = ByteBuffer.allocate(10_000);
+    long before = threads.getCurrentThreadAllocatedBytes();
+    parser.take(ByteBuffer.wrap(Request.utf8(head)));
+    for (int sent = 0; sent < length; sent += piece.capacity()) {
+      parser.take(piece.clear());
+    }
+    return (threads.getCurrentThreadAllocatedBytes() - before) / 1_000_000;
   }
 
   /** Returns the complete frames, followed by the defect if there is one. */

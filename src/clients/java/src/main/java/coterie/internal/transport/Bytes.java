@@ -9,6 +9,8 @@ import java.util.Arrays;
 final class Bytes {
   /** A journal's batch of 8 MiB fits, with each character escaped. */
   static final int MAX_BODY = 64 << 20;
+  /** A peer that only announces a length gets no more memory than this. */
+  private static final int MAX_RESERVED = 4 << 20;
   private static final byte[] EMPTY = new byte[0];
 
   private final int limit;
@@ -40,6 +42,11 @@ final class Bytes {
 
   int size() {
     return size;
+  }
+
+  /** Allocates an announced body in one piece, before its first byte, so that it is not copied. */
+  void reserve(long length) throws ProtocolException {
+    resize((int) Math.min(length, MAX_RESERVED));
   }
 
   /** Consumes this many bytes of the buffer. */

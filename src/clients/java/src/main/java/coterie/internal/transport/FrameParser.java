@@ -58,6 +58,7 @@ final class FrameParser implements ResponseParser.Sink {
     seen[index] = true;
     status = (int) Bytes.parseNumber(numbers[1], 10, "a frame's status");
     length = Bytes.parseNumber(numbers[2], 10, "a frame's length");
+    body.reserve(length);
     fields = new HashMap<>(4);
     for (int i = 1; i < parts.length; i++) {
       int colon = parts[i].indexOf(": ");

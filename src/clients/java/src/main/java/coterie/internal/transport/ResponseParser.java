@@ -149,6 +149,7 @@ final class ResponseParser {
       stage = Stage.SIZE;
     } else if (length != null) {
       left = parseLength(length);
+      body.reserve(isStream ? 0 : left);
       stage = left == 0 ? Stage.DONE : Stage.BODY;
     } else {
       left = Long.MAX_VALUE;
