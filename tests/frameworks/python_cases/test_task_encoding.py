@@ -59,6 +59,14 @@ def test_values_that_cannot_be_encoded():
             identity.entry(value)
 
 
+@pytest.mark.parametrize("value, key", [({2: "a", 1: "b", "1": "c"}, "1"), ([{"x": {None: 1, "null": TYPED[0]}}], "null")])
+def test_keys_that_collide_as_strings_are_refused(queue, value, key):
+    with pytest.raises(ValueError, match=f"become the string '{key}'"):
+        identity.using(queue=queue).enqueue(value)
+    with TaskWorker(queue), pytest.raises(TaskFailed, match=f"become the string '{key}'"):
+        task(queue=queue, name=queue)(lambda: value).enqueue().get(PATIENCE)
+
+
 @pytest.mark.parametrize("argument", ['{"$uuid":5}', '{"$decimal":"x"}', '{"$date":"x"}', '{"$time":"12:00"}', '{"$decimal":"1","a":1}'])
 def test_a_malformed_argument_is_dead_lettered(client, queue, argument):
     entry = client.queue(queue).add(f'typed:{{"args":[{argument}]}}', type=identity.name)

@@ -8,6 +8,7 @@ object such as {"$date": "2030-01-31"}, and every other key that starts with "$"
 from __future__ import annotations
 
 import json
+from collections import Counter
 from datetime import date, datetime
 from decimal import Decimal
 from typing import Any, Callable, NamedTuple
@@ -50,7 +51,20 @@ def decode(data: bytes) -> Any:
 
 def _json(value: object) -> str:
     text = json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
-    return text.encode(errors="backslashreplace").decode()
+    text = text.encode(errors="backslashreplace").decode()
+    _key_checker.decode(text)
+    return text
+
+
+def _check_keys(members: list[tuple[str, object]]) -> None:
+    """JSON turns keys such as 1 and None into strings, and a reader keeps only the last of two."""
+    if len(dict(members)) < len(members):
+        [(key, _)] = Counter(key for key, _ in members).most_common(1)
+        raise ValueError(f"several keys of a dictionary become the string {key!r}: use only "
+                         "strings as keys")
+
+
+_key_checker = json.JSONDecoder(object_pairs_hook=_check_keys)
 
 
 def _tagged(value: object) -> object:
