@@ -8,6 +8,7 @@ object such as {"$date": "2030-01-31"}, and every other key that starts with "$"
 from __future__ import annotations
 
 import json
+import re
 from collections import Counter
 from datetime import date, datetime
 from decimal import Decimal
@@ -52,7 +53,8 @@ def decode(data: bytes) -> Any:
 def _json(value: object) -> str:
     text = json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
     text = text.encode(errors="backslashreplace").decode()
-    _key_checker.decode(text)
+    if _CONVERTED_KEY.search(text):
+        _key_checker.decode(text)
     return text
 
 
@@ -64,6 +66,8 @@ def _check_keys(members: list[tuple[str, object]]) -> None:
                          "strings as keys")
 
 
+# The end of a key that may have been a number, a Boolean or None. Other texts need no second parse.
+_CONVERTED_KEY = re.compile(r'":(?:(?<=\d":)|(?<=true":|alse":|null":))')
 _key_checker = json.JSONDecoder(object_pairs_hook=_check_keys)
 
 
