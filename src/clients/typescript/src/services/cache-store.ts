@@ -6,16 +6,15 @@ import { later, now } from "../common/waiting.js";
 
 /** Without writes, expired values are freed in sweeps that are at least this far apart. */
 const SWEEP_MS = 100;
-/** A longer list of strings is a `Set`, because each change copies an array. */
+/** A tag with more keys has a `Set`, because each change copies an array. */
 const MAX_ARRAY_LENGTH = 16;
 const NONE: readonly string[] = [];
 
-/** A list in its smallest form. An array costs 48 bytes before its items, and a `Set` 150. */
+/** A list in a compact form. An array costs 48 bytes before its items, and a `Set` 150. */
 type Strings = string | readonly string[] | Set<string>;
 
 /** Never returns the given array, which may change or have spare capacity. */
 function pack(items: readonly string[]): Strings {
-  if (items.length > MAX_ARRAY_LENGTH) return new Set(items);
   return items.length > 1 ? items.slice() : items[0] ?? NONE;
 }
 
@@ -59,6 +58,7 @@ class TagIndex {
   add(tag: string, key: string): void {
     const keys = this.keysOf(tag);
     if (types.isSet(keys)) keys.add(key);
+    else if (keys.length >= MAX_ARRAY_LENGTH) this.#keys.set(tag, new Set(keys).add(key));
     else this.#keys.set(tag, pack([...keys, key]));
   }
 
