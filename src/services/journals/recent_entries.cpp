@@ -23,6 +23,8 @@ std::optional<std::vector<journal_entry>> recent_entries::read(const journal_rec
   std::vector<const journal_entry*> newest_first;
   for (auto id = j.last; id >= from && id > j.trimmed;) {
     if (items_.empty() || id < items_.front().entry.id || id > items_.back().entry.id) return std::nullopt;
+    // Without this limit, each page of a backlog would walk through all copies before it is read from the disk.
+    if (newest_first.size() >= max && from < items_.front().entry.id) return std::nullopt;
     const auto& x = items_[id - items_.front().entry.id];
     newest_first.push_back(&x.entry);
     id = x.previous;

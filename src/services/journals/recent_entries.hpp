@@ -21,7 +21,7 @@ class recent_entries {
   /// the entry's journal ended before.
   void add(const journal_entry&, std::uint64_t previous);
   /// Returns the first `max` entries of the journal whose ids are at least `from`, or nullopt unless all entries from
-  /// there to the journal's end are here.
+  /// there to the journal's end are here. If `from` precedes the oldest copy, there may be only `max` of those.
   std::optional<std::vector<journal_entry>> read(const journal_record&, std::uint64_t from, std::size_t max) const;
 
  private:

@@ -98,6 +98,21 @@ TEST_CASE("a page from memory obeys the limits of its request, also after a save
   CHECK(is_limit(*failure_in(refused), limit_kind::response_too_large));
 }
 
+TEST_CASE("a follower that begins before the entries in memory gets them only if they fit into its page") {
+  memory_world w;
+  const auto old = w.append();
+  w.append("other");
+  w.run(1'100ms);
+  const id_list ids{w.append(), w.append(), w.append()};
+  auto request = follow(old);
+  request.max = 3;
+  CHECK(w.from_memory(request) == ids);
+  request.max = 2;
+  CHECK(w.from_disk(request) == id_list{ids[0], ids[1]});
+  request.after = ids[0] - 1;
+  CHECK(w.from_memory(request) == id_list{ids[0], ids[1]});
+}
+
 TEST_CASE("a follower that is behind the entries in memory skips none") {
   memory_world w;
   const auto first = w.append();
