@@ -44,7 +44,11 @@ json json_of_state(const exchange& x, const wire::client_state& s) {
   j["stop"] = tickets_of(s.stop);
   j["timed_out"] = tickets_of(s.timed_out);
   auto& locks = j["locks"] = json::array();
-  for (const auto& l : s.locks) locks.push_back({{"request", l.request.value}, {"fence", fence_or_null(l.fence)}});
+  for (const auto& l : s.locks) {
+    auto& item = locks.emplace_back(json::object());  // An initializer list would build an array for each member.
+    item["request"] = l.request.value;
+    item["fence"] = fence_or_null(l.fence);
+  }
   return j;
 }
 
