@@ -64,7 +64,8 @@ std::string cache_leases::begin(group_map::value_type& entry, const wire::poll_c
   });
   const auto from = own == request.leases.end() ? wire::cache_position() : *own;
   if (request.release) {
-    c.leases.erase(from.lease);
+    if (c.leases.erase(from.lease))
+      for (auto& [poller, p] : c.polls) p.is_released |= p.from.lease == from.lease;
     group.due = group.arrived;
     return {};
   }
@@ -150,6 +151,7 @@ void cache_leases::reset(leased_cache& c) {
 }
 
 instant cache_leases::expiry_of(const pending_poll& p, instant arrived, instant verified) const {
+  if (p.is_released) return instant::min();
   return std::min({arrived, verified, p.follows ? confirmed_ : never}) + p.max_staleness;
 }
 

@@ -70,6 +70,7 @@ class cache_leases {
     duration max_staleness{};
     std::uint64_t settings = 0;
     bool follows = false;
+    bool is_released = false;  // Nobody would acknowledge the invalidations of a new lease for this poll.
   };
   struct recorded_change {
     wire::cache_change change;

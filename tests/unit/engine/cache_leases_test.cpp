@@ -281,6 +281,16 @@ TEST_CASE("news renews all leases of a group if one is half over, or if the clie
   CHECK((!all.keeps_others && all.leases.size() == 2 && !all.leases[0].reset));
 }
 
+TEST_CASE("a poll gets no new lease after another request has released its lease") {
+  partly_answered_group w;
+  const auto polling = w.resume();
+  w.ask(1, wire::poll_cache{.cache = "idle", .leases = {w.idle}, .release = true});
+  const auto all = w.response_to(polling, 1s);
+  REQUIRE((!all.keeps_others && all.leases.size() == 2));
+  CHECK((all.leases[0].at.lease == 0 && all.leases[1].at.lease == w.busy.lease));
+  CHECK(w.completes(w.call(0, wire::invalidate_cache{"idle", "k", true}, 60s), 20ms));
+}
+
 TEST_CASE("a request replaces the kept poll of a cache that it lists") {
   partly_answered_group w;
   const auto all = w.response_to(w.resume({{.cache = "idle", .leases = {w.idle}, .release = true}}), 5ms);
