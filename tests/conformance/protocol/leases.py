@@ -91,6 +91,18 @@ def continued_poll(node):
     equal([cache.load(key="k") == old for cache, old in zip(caches, before)], [True, False, False])
 
 
+@rule("Cache leases", "A poll that is restarted for a new cache renews all leases, so that restarts cannot starve them", timing=True,
+      unsupported=("Python",))
+def restarted_poll(node):
+    leases = Leases(node)
+    node.on(LEASES, when(lambda poll: "coterie-continuation" in poll.headers and names(poll) == ["a"], hold, leases))
+    client = node.connect()
+    cached(client.cache(name="a", max_entries=10), "k")
+    node.wait(LEASES, is_held=True)
+    cached(client.cache(name="b", max_entries=10), "k")
+    equal(node.wait(LEASES, lambda poll: names(poll) == ["a", "b"]).headers.get("coterie-continuation"), None)
+
+
 @rule("Cache leases", "A cache is bypassed when its lease ends, and cleared by a late extension", slow=True, timing=True)
 def expired_lease(node):
     leases = Leases(node)

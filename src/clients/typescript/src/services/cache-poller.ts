@@ -157,7 +157,8 @@ export class CachePoller {
       if (this.#answered.size === 0 || !group.continuation) group = { members: new Map() };
       const members = [...group.continuation ? this.#answered : this.#polled];
       this.#answered.clear();
-      const hasFailed = !await this.#renew(members, scope, group);
+      // Only a response for all caches may allow the next restart.
+      const hasFailed = !await this.#renew(members, scope, mayRestart ? group : undefined);
       this.#current = undefined;
       mayRestart = !scope.aborted;
       if (hasFailed) group.continuation = undefined;

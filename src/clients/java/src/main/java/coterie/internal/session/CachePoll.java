@@ -131,8 +131,10 @@ final class CachePoll extends Retrier {
   @Override
   protected void attempt() {
     group = new HashMap<>(members);
+    // A replacement must renew all leases, because its response allows the next one.
+    var continuation = kind == Kind.SHARED && !membersChanged ? "0" : null;
     membersChanged = false;
-    poll(List.copyOf(members.values()), "0");
+    poll(List.copyOf(members.values()), continuation);
   }
 
   private void poll(List<CacheLease> leases, String continuation) {
@@ -143,7 +145,7 @@ final class CachePoll extends Retrier {
     var deadline = asked.stream().map(CacheLease::firstDeadline).filter(Objects::nonNull)
         .findFirst().map(first -> now + Math.max(first - now, transport.shortestAttempt()));
     var request = request(asked).in(Lane.DIRECT);
-    send(kind == Kind.SHARED ? request.header("Coterie-Continuation", continuation) : request,
+    send(continuation == null ? request : request.header("Coterie-Continuation", continuation),
         wait.toNanos() / 4 + transport.options().attemptTimeout(), deadline.orElse(null));
   }
 
