@@ -569,7 +569,8 @@ constexpr auto all_options = std::to_array<option>({
     {"Coterie-Sequence", "string",
      "The numbers that make a session's write take effect exactly once: see docs/reference/session-protocol.md."},
     {"Idempotency-Key", "string",
-     "A key that makes retries safe: a request with the same key adds nothing and returns the original IDs."},
+     "A key that makes retries safe: a request with the same key adds nothing and returns the original IDs. A journal "
+     "append with another number of entries fails with `exists`."},
     {"If-Match", "string",
      "Apply the change only if the key has this revision (its ETag). With `*`, the key only has to exist."},
     {"If-None-Match", "(*)",

@@ -151,7 +151,7 @@ fs::path find_node(const std::string& given, ms patience) {
   const bool is_address = said.find_first_of(".:") != std::string::npos;
   throw command_error(
       no_node, fmt::format("no node '{}' is running here{}. To reach another machine, add --cluster-key FILE, or use "
-                           "--node https://HOST:PORT with a token for members, status and events{}{}",
+                           "--node https://HOST:PORT with a token for members, status, events and cluster voters{}{}",
                            said, nodes.empty() && !is_address ? ": start it with `coterie run`" : "",
                            nodes.empty() ? "" : ". The running nodes are:", list(nodes)));
 }

@@ -89,7 +89,7 @@ class cluster_words : word_group {
         ->type_name("KIND,...")
         ->delimiter(',')
         ->allow_extra_args(false);
-    add(&app, "why", "Explain a member's recent state changes (e.g. from alive to dead), as seen by this node",
+    add(&app, "why", "Explain a member's recent state changes (e.g. from alive to unreachable), as seen by this node",
         [this] { return why(c, name_); })
         ->add_option("NODE", name_, "The member's name, or a prefix of its ID")
         ->required();

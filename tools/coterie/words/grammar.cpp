@@ -71,7 +71,8 @@ grammar::grammar(const std::vector<std::string>& words) {
   app.formatter(std::make_shared<help_formatter>(false));
   app.add_option("--node", c.node,
                  "Choose the node to connect to, by name, address, data directory or control socket. The commands "
-                 "members, status and events also accept https://HOST:PORT,... [default: $COTERIE_NODE, or the only "
+                 "members, status, events and cluster voters also accept https://HOST:PORT,... [default: "
+                 "$COTERIE_NODE, or the only "
                  "node on this machine]")
       ->type_name("NODE");
   app.add_option_function<std::string>(

@@ -17,9 +17,9 @@ export const WARNING = "CoterieWorker";
 
 export interface WorkContext {
   /**
-   * A signal that is aborted when the handler must stop, because its work was cancelled, a shutdown
-   * has begun, or its lease is about to expire. A handler that stops early must throw; a normal
-   * return counts as success.
+   * A signal that is aborted when the handler must stop, because its work was cancelled, a drain
+   * has reached its deadline, or its lease is about to expire. A handler that stops early must
+   * throw; a normal return counts as success.
    */
   readonly signal: AbortSignal;
 }
