@@ -20,11 +20,14 @@ void recent_entries::drop_oldest() {
 
 std::optional<std::vector<journal_entry>> recent_entries::read(const journal_record& j, std::uint64_t from,
                                                                std::size_t max) const {
+  if (j.name == missed_journal_ && missed_id_ >= from && missed_id_ > j.trimmed) return std::nullopt;
   std::vector<const journal_entry*> newest_first;
   for (auto id = j.last; id >= from && id > j.trimmed;) {
-    if (items_.empty() || id < items_.front().entry.id || id > items_.back().entry.id) return std::nullopt;
-    // Without this limit, each page of a backlog would walk through all copies before it is read from the disk.
-    if (newest_first.size() >= max && from < items_.front().entry.id) return std::nullopt;
+    if (items_.empty() || id < items_.front().entry.id || id > items_.back().entry.id) {
+      missed_journal_ = j.name;
+      missed_id_ = id;
+      return std::nullopt;
+    }
     const auto& x = items_[id - items_.front().entry.id];
     newest_first.push_back(&x.entry);
     id = x.previous;

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <deque>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "services/journals/types.hpp"
@@ -21,7 +22,7 @@ class recent_entries {
   /// the entry's journal ended before.
   void add(const journal_entry&, std::uint64_t previous);
   /// Returns the first `max` entries of the journal whose ids are at least `from`, or nullopt unless all entries from
-  /// there to the journal's end are here. If `from` precedes the oldest copy, there may be only `max` of those.
+  /// there to the journal's end are here.
   std::optional<std::vector<journal_entry>> read(const journal_record&, std::uint64_t from, std::size_t max) const;
 
  private:
@@ -34,6 +35,9 @@ class recent_entries {
 
   std::deque<item> items_;  // Their ids are consecutive, because all journals take them from one counter.
   std::size_t bytes_ = 0;
+  // A search has last failed at this entry. Without that, each page of a backlog would walk through all copies.
+  mutable std::string missed_journal_;
+  mutable std::uint64_t missed_id_ = 0;
 };
 
 }  // namespace coterie::machine

@@ -98,19 +98,18 @@ TEST_CASE("a page from memory obeys the limits of its request, also after a save
   CHECK(is_limit(*failure_in(refused), limit_kind::response_too_large));
 }
 
-TEST_CASE("a follower that begins before the entries in memory gets them only if they fit into its page") {
+TEST_CASE("a follower of a backlog does not send other followers to the disk") {
   memory_world w;
   const auto old = w.append();
   w.append("other");
   w.run(1'100ms);
-  const id_list ids{w.append(), w.append(), w.append()};
+  const id_list ids{w.append(), w.append()};
+  const auto fresh = w.append("fresh");
+  for (int page = 0; page < 2; ++page) CHECK(w.from_disk(follow(0)) == id_list{old, ids[0], ids[1]});
+  CHECK(w.from_memory(wire::read_journal{.journal = "fresh", .wait = true}) == id_list{fresh});
   auto request = follow(old);
-  request.max = 3;
-  CHECK(w.from_memory(request) == ids);
-  request.max = 2;
-  CHECK(w.from_disk(request) == id_list{ids[0], ids[1]});
-  request.after = ids[0] - 1;
-  CHECK(w.from_memory(request) == id_list{ids[0], ids[1]});
+  request.max = 1;
+  CHECK(w.from_memory(request) == id_list{ids[0]});
 }
 
 TEST_CASE("a follower that is behind the entries in memory skips none") {
