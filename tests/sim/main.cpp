@@ -239,7 +239,10 @@ struct session {
                                    args.pairs ? "--pairs " : "", args.drift ? "--drift " : "",
                                    args.comparisons ? "--comparisons " : "", args.lasting ? "--lasting " : "",
                                    args.basic_faults ? "--basic-faults " : "", s.seed);
-    fmt::print("seed {} failed (again: {} --trace; its needed faults: {} --shrink)\n", s.seed, again, again);
+    if (args.schedule.empty())
+      fmt::print("seed {} failed (again: {} --trace; its needed faults: {} --shrink)\n", s.seed, again, again);
+    else
+      fmt::print("{} failed with the line 'seed {}'\n", args.schedule, s.seed);
     for (const auto& v : r.violations) fmt::print("  {}\n", v);
     if (args.shrink || args.run.bug != planted_bug::none) {
       const auto small = shrink(s, args.run, 2'000, args.shrink ? 0 : max_needed);

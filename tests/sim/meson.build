@@ -221,7 +221,7 @@ foreach kept : [
   'wiped_voter_comes_back',
   'zone_leaves_beside_full_standby',
 ]
-  test('sim_' + kept, sim, args: ['--schedule', files('kept' / kept + '.txt'), '--seeds', '0'], suite: ['sim', 'quick'])
+  test('sim_' + kept, sim, args: ['--schedule', files('kept' / kept + '.txt')], suite: ['sim', 'quick'])
 endforeach
 # Few seeds come to these bugs.
 foreach bug, kept : {
