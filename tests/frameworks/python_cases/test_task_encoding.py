@@ -59,7 +59,8 @@ def test_values_that_cannot_be_encoded():
             identity.entry(value)
 
 
-@pytest.mark.parametrize("value, key", [({2: "a", 1: "b", "1": "c"}, "1"), ([{"x": {None: 1, "null": TYPED[0]}}], "null")])
+@pytest.mark.parametrize("value, key", [({2: "a", 1: "b", "1": "c"}, "1"), ([{"x": {None: 1, "null": TYPED[0]}}], "null"),
+                                        ({True: 1, "true": 2}, "true"), ({False: 1, "false": 2}, "false")])
 def test_keys_that_collide_as_strings_are_refused(queue, value, key):
     with pytest.raises(ValueError, match=f"become the string '{key}'"):
         identity.using(queue=queue).enqueue(value)

@@ -72,8 +72,7 @@ grammar::grammar(const std::vector<std::string>& words) {
   app.add_option("--node", c.node,
                  "Choose the node to connect to, by name, address, data directory or control socket. The commands "
                  "members, status, events and cluster voters also accept https://HOST:PORT,... [default: "
-                 "$COTERIE_NODE, or the only "
-                 "node on this machine]")
+                 "$COTERIE_NODE, or the only node on this machine]")
       ->type_name("NODE");
   app.add_option_function<std::string>(
          "--cluster-key", [](const std::string& file) { use_cluster_key(expand_home(file)); },
