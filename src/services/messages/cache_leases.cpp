@@ -221,7 +221,8 @@ void cache_leases::find_news(const std::string& name, leased_cache& c, instant v
 
 // The work for a partial response depends on the caches with news, and hardly on the size of the group.
 void cache_leases::respond(group_map::iterator it, const verification& verified) {
-  auto& [id, group] = *it;
+  const auto id = it->first;
+  auto& group = it->second;
   const bool is_partial = id.first != 0 && ctx_.now.steady < std::min(group.due, group.partial_until);
   const auto with_news = std::exchange(group.with_news, {});
   wire::cache_lease_list response;
