@@ -100,6 +100,12 @@ def steps(c: cluster) -> None:
     found = [(e["key"], e["value"], e["revision"]) for e in c.json("a", "kv", "list", "owner/", "--values")["entries"]]
     check("a step has one revision", found == [("owner/a=b", "17", int(first[1])), ("owner/c", "", int(first[1]))], (first, found))
     check("and is refused as a whole", again[0] == 6 and "owner/a=b has revision" in again[2] and kv("get", "visits")[1] == "-10", again)
+    for line in ("--put o/k 1 --remove o/k", "--put a 1 --add o/k 1 --remove-prefix=o/", "--put o/k 1 --add o/k 1 --put o/k 2"):
+        refused = kv("txn", *line.split())
+        check(f"txn {line} is refused", refused[0] == 2 and "both change the key 'o/k'" in refused[2] and kv("get", "o/k")[0] == 1, refused)
+    ordered = kv("txn", *"--add o 1 --put p o/k --remove-prefix o/ --remove o/k --put o/k 1 --put o/k 2 --add o/k 1 --add o/k 1".split())
+    check("options for different keys can have any order", ordered[0] == 0 and kv("get", "o/k")[1] == "4", ordered)
+    c.must("a", "kv", "txn", "--remove", "o", "--remove", "p", "--remove", "o/k")
     page = c.json("a", "kv", "list", "owner/", "--max", "1")
     rest = c.json("a", "kv", "list", "owner/", "--max", "1", "--after", page["entries"][0]["key"])
     check("a list comes in pages", page["more"] and not rest["more"] and rest["entries"][0]["key"] == "owner/c", (page, rest))

@@ -1,10 +1,35 @@
 // The commands and options for `coterie kv`.
 #include "commands/kv.hpp"
+
+#include <map>
+
 #include "words/grammar.hpp"
 
 namespace coterie::command {
 
 namespace {
+
+/// A transaction applies its options by kind. This refuses a command line whose own order suggests another result.
+void check_order(const CLI::App& txn) {
+  const auto *remove_prefix = txn.get_option("--remove-prefix"), *remove = txn.get_option("--remove"),
+             *put = txn.get_option("--put"), *add = txn.get_option("--add");
+  std::map<const CLI::Option*, std::size_t> words_seen;
+  std::map<std::string, const CLI::Option*> last_writes;
+  for (const auto* option : txn.parse_order()) {  // An option appears once for each of its words.
+    const auto word = words_seen[option]++;
+    const bool writes = option == put || option == add;
+    if (writes ? word % 2 != 0 : option != remove && option != remove_prefix) continue;
+    const auto& key = option->results().at(word);
+    const auto earlier = last_writes.lower_bound(key);
+    const bool overlaps = earlier != last_writes.end() &&
+                          (option == remove_prefix ? earlier->first.starts_with(key) : earlier->first == key);
+    if (overlaps && option != add && option != earlier->second)
+      throw command_error(wrong_usage,
+                          fmt::format("{0} is applied before {1}, and both change the key '{2}': give {0} first",
+                                      option->get_name(), earlier->second->get_name(), earlier->first));
+    if (writes) last_writes[key] = option;
+  }
+}
 
 class kv_words : word_group {
  public:
@@ -82,7 +107,10 @@ class kv_words : word_group {
 
   void add_transaction(CLI::App* g) {
     auto* s = add(g, "txn", "Change keys, queues and journals in one atomic transaction, and print the new revision",
-                  [this] { return kv_take_step(c, step_, value_); });
+                  [this, g] {
+                    check_order(*g->get_subcommand("txn"));
+                    return kv_take_step(c, step_, value_);
+                  });
     const auto add_part = [s](const char* name, auto& all, const char* shape, const char* help) {
       return s->add_option(name, all, help)->type_name(shape)->allow_extra_args(false);
     };
@@ -173,7 +201,8 @@ void add_kv_words(grammar& g) {
   g.add_example("kv put", "coterie kv put workers/a 10.0.0.1 --ephemeral --if-revision 0");
   g.add_note("kv txn",
              "The options --if, --remove-prefix, --remove, --put and --add can be repeated, and are applied in that "
-             "order. If a condition fails, nothing changes and the exit status is 6.");
+             "order. Options that change the same key must be given in that order too. If a condition fails, nothing "
+             "changes and the exit status is 6.");
   g.add_note(
       "kv txn",
       "You can also repeat --append and --enqueue; --json prints the new IDs. The options from --group to "
