@@ -1,14 +1,17 @@
 """Blocking calls that run in the application's thread, with other threads and signals."""
 
+import asyncio
 import contextlib
 import gc
 import itertools
 import sys
+import threading
 from unittest import mock
 
 from pytest import raises
 
 import coterie
+from coterie._blocking.thread import LoopThread
 from coterie._core.transport import lanes, pool, sockets
 from coterie._core.transport.connections import BlockingConnection
 from support import CLIENT, PATIENCE, beside
@@ -36,6 +39,40 @@ def is_interrupted(function, target):
         function()
         sys.settrace(None)
     return next(lines) > target
+
+
+def begin_slow_call(thread, resumes):
+    """Returns a call whose thread has queued it, but wakes the loop only after `resumes`."""
+    def wake(callback):
+        is_queued.set()
+        resumes.wait()
+        thread._loop.call_soon_threadsafe(callback)
+
+    is_queued = threading.Event()
+    with mock.patch.object(thread._loop, "call_soon_threadsafe", wake):
+        call = beside(thread.run, lambda: asyncio.sleep(0, "slow"))
+        assert is_queued.wait(PATIENCE)
+    return call
+
+
+def test_a_thread_that_is_waking_the_loop_does_not_delay_other_threads():
+    thread, resumes = LoopThread(), threading.Event()
+    slow = begin_slow_call(thread, resumes)
+    assert beside(thread.run, lambda: asyncio.sleep(0, "fast")).result(PATIENCE) == "fast"
+    resumes.set()
+    assert slow.result(PATIENCE) == "slow"
+    thread.stop()
+
+
+def test_a_queued_call_completes_if_the_loop_stops_before_it_is_woken():
+    async def last():
+        calls.append(begin_slow_call(thread, resumes))
+
+    thread, resumes, calls = LoopThread(), threading.Event(), []
+    beside(thread.stop, last).result(PATIENCE)
+    resumes.set()
+    assert calls[0].result(PATIENCE) == "slow"
+    raises(coterie.Closed, thread.soon, int)
 
 
 def test_the_loop_retries_a_direct_write_with_the_same_number(node):

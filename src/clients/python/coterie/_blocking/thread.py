@@ -8,6 +8,8 @@ import contextlib
 import os
 import sys
 import threading
+from collections import deque
+from contextvars import Context, copy_context
 from typing import Any, Awaitable, Callable, Coroutine, TypeVar
 
 from .._core.common import native
@@ -57,6 +59,7 @@ class LoopThread:
         self._loop = Loop()
         self._gate = native.new_reentrant_lock()  # a signal's handler may enter it again
         self.is_stopped = False
+        self._calls: deque[tuple[Context, Callable[[], object]]] = deque()
         self._tasks: set[asyncio.Future[Any]] = set()  # the loop does not keep them alive
         self.id: int | None = None
         self._join = native.start_thread(self._serve)
@@ -83,12 +86,25 @@ class LoopThread:
         return os.getpid() != self._process
 
     def soon(self, what: Callable[[], object]) -> None:
+        """Runs `what` on the loop, in a copy of the caller's context, or raises Closed."""
         if self.is_inherited():
             raise Closed("the client is closed" if self.is_stopped else INHERITED)
+        call = copy_context(), what
         with self._gate:
             if self.is_stopped:
                 raise Closed("the client is closed")
-            self._loop.call_soon_threadsafe(what)
+            self._calls.append(call)
+        # Waking the loop releases the GIL, so inside the gate it would make all callers line up.
+        try:
+            self._loop.call_soon_threadsafe(self._run_calls)
+        except RuntimeError:
+            if not self.is_stopped:  # Otherwise, the loop has run the call before it closed.
+                raise
+
+    def _run_calls(self) -> None:
+        for _ in range(len(self._calls)):
+            context, what = self._calls.popleft()
+            context.run(what)
 
     def run(self, make: Callable[[], Awaitable[T]],
             undo: Callable[[T], Awaitable[object]] | None = None) -> T:
@@ -170,6 +186,7 @@ class LoopThread:
                 with self._gate:
                     if not self.is_stopped:
                         self.is_stopped = True
+                        self._loop.call_soon(self._run_calls)
                         self._loop.call_soon(self._loop.stop)
 
         with contextlib.suppress(Closed):
