@@ -6,7 +6,7 @@ from typing import AsyncGenerator, AsyncIterator, Iterable, Literal, Mapping
 
 from .._core.common.shapes import checked_name, optional_name, parse
 from .._core.services import values
-from .._core.services.many import call_each, refuses_key
+from .._core.services.many import MAX_WRITES, call_each, get_each, refuses_key
 from .._core.services.owner import Service
 from .._core.services.views import View
 from .._core.services.watches import ValueWatch
@@ -38,9 +38,8 @@ class Values(Service):
         """
         if isinstance(keys, (str, bytes)):
             raise BadArgument("get_many takes several keys: pass a list, or call get")
-        found: dict[str, Value | None] = dict.fromkeys(map(values.key_of, keys))
-        await call_each(list(found), lambda key: self.get(key, stale=stale, max_age=max_age), found)
-        return {key: value for key, value in found.items() if value}
+        distinct = list(dict.fromkeys(map(values.key_of, keys)))
+        return await get_each(self._client, distinct, stale, max_age)
 
     async def put(self, key: str | bytes, value: bytes | str, *, ttl: Duration | None = None,
                   if_revision: int | None = None, guard: Guard | None = None,
@@ -69,7 +68,8 @@ class Values(Service):
         items = {checked_name(key): value for key, value in dict(items).items()}
         revisions: dict[str, int] = {}
         try:
-            await call_each(items, lambda key: self.put(key, items[key], ttl=ttl), revisions)
+            await call_each(items, lambda key: self.put(key, items[key], ttl=ttl), MAX_WRITES,
+                            revisions)
         except Error as error:
             if refuses_key(error) or not revisions or isinstance(error, Indeterminate):
                 raise

@@ -1,17 +1,24 @@
-"""Makes one call for each of any number of keys, with a bounded number in progress."""
+"""Reads or writes any number of keys, with a bounded number in progress."""
 
 from __future__ import annotations
 
+import contextlib
+import copy
 from typing import Awaitable, Callable, Collection, TypeVar
 
-from ...errors import BadArgument, Error, Indeterminate, Limit
+from ...errors import BadArgument, Error, Indeterminate, Limit, NotFound
+from ...records import Duration, Value
 from ..common.waiting import gather
-from ..transport.retries import passes
+from ..transport.http import Reply
+from ..transport.lanes import MAX_ITEMS, READS
+from ..transport.retries import Failure, passes
+from . import values
+from .client import Client
 
 K = TypeVar("K")
 T = TypeVar("T")
 
-MAX_CONCURRENT = 512  # This many calls fill two batches.
+MAX_WRITES = 512  # This many writes fill two batches.
 
 
 def refuses_key(error: Exception) -> bool:
@@ -20,7 +27,7 @@ def refuses_key(error: Exception) -> bool:
             or isinstance(error, Error) and error.code == "not_allowed")
 
 
-async def call_each(keys: Collection[K], call: Callable[[K], Awaitable[T]],
+async def call_each(keys: Collection[K], call: Callable[[K], Awaitable[T]], limit: int,
                     results: dict[K, T] | None = None) -> None:
     """Stores each key's result. After an error, it only completes the calls that have begun.
 
@@ -40,6 +47,33 @@ async def call_each(keys: Collection[K], call: Callable[[K], Awaitable[T]],
             except Exception as error:
                 errors.append(error)
 
-    await gather(work() for _ in range(min(len(keys), MAX_CONCURRENT)))
+    await gather(work() for _ in range(min(len(keys), limit)))
     if errors:
         raise min(errors, key=lambda one: (not isinstance(one, Indeterminate), refuses_key(one)))
+
+
+async def get_each(client: Client, keys: list[str], stale: bool,
+                   max_age: Duration | None) -> dict[str, Value]:
+    """Returns the values of the keys that exist. The keys of a batch share their first attempt."""
+    found: dict[str, Value] = {}
+
+    async def get_group(group: list[str]) -> None:
+        async def get_alone(key: str) -> None:
+            with contextlib.suppress(NotFound):
+                found[key] = values.value_in(await client.transport.call(
+                    requests[key], tries=copy.copy(tries), failure=unanswered[key]), key)
+
+        requests = {key: values.read_of(key, stale, max_age) for key in group}
+        tries = client.tries_for(requests[group[0]])
+        outcomes = await client.transport.read_together(list(requests.values()), tries)
+        unanswered: dict[str, Failure | None] = {}
+        for key, outcome in zip(group, outcomes):
+            if isinstance(outcome, Reply):
+                found[key] = values.value_in(outcome, key)
+            elif not (outcome and isinstance(outcome.error, NotFound)):
+                unanswered[key] = outcome
+        await call_each(unanswered, get_alone, MAX_ITEMS)
+
+    groups = [keys[first:first + MAX_ITEMS] for first in range(0, len(keys), MAX_ITEMS)]
+    await call_each(groups, get_group, READS.with_batches)
+    return {key: found[key] for key in keys if key in found}

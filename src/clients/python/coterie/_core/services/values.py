@@ -11,7 +11,7 @@ from ...errors import NotFound
 from ...records import Add, Committed, Duration, Enqueue, Guard, Step, Value
 from ..common.middleware import Adding
 from ..common.shapes import as_bytes, as_text, checked_name, guarded, ms
-from ..transport.http import Request
+from ..transport.http import Reply, Request
 from .client import Client, Operation
 from .transactions import encode_transaction
 
@@ -24,9 +24,16 @@ def get(client: Client, key: str | bytes, *, stale: bool = False,
         max_age: Duration | None = None) -> Operation[Value | None]:
     key = key_of(key)
     try:
-        reply = yield Request("GET", "values", key, {"stale": stale, "max_age_ms": ms(max_age)})
+        return value_in((yield read_of(key, stale, max_age)), key)
     except NotFound:
         return None
+
+
+def read_of(key: str, stale: bool, max_age: Duration | None) -> Request:
+    return Request("GET", "values", key, {"stale": stale, "max_age_ms": ms(max_age)})
+
+
+def value_in(reply: Reply, key: str) -> Value:
     return Value(key, reply.body, int(reply.headers["etag"].removeprefix("W/").strip('"')))
 
 

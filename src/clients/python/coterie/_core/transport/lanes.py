@@ -6,7 +6,7 @@ import asyncio
 import copy
 import math
 from collections import OrderedDict
-from typing import Awaitable, NamedTuple
+from typing import Awaitable, Callable, NamedTuple
 
 from ...errors import Closed, Error, Indeterminate, Unavailable
 from ..common.clock import monotonic
@@ -19,7 +19,7 @@ from .nodes import Node
 from .parser import ProtocolError
 from .pool import Pool
 from .replies import NotSent, foreign, is_blocked_by_proxy, reply_to
-from .retries import is_refused_by_proxy
+from .retries import Failure, is_refused_by_proxy
 
 MAX_ITEMS = 256
 MAX_BYTES = 256 << 10
@@ -60,11 +60,16 @@ def _is_local(request: Request) -> bool:
 
 
 class _Call:
-    """One attempt that waits in a lane. The outcome None passes a slot to its caller."""
+    """One attempt that waits in a lane.
 
-    def __init__(self, request: Request, timing: Timing) -> None:
+    The outcome None means that it cannot join a batch. Unless it `needs_batch`, that outcome also
+    passes a slot to its caller.
+    """
+
+    def __init__(self, request: Request, timing: Timing, needs_batch: bool = False) -> None:
         self.request = request
         self.timing = timing
+        self.needs_batch = needs_batch
         self.is_sent = False
         self.outcome: asyncio.Future[Reply | None] = asyncio.get_running_loop().create_future()
         self.item = b""  # It stays empty if the call must travel alone.
@@ -113,18 +118,42 @@ class _Lane:
         finally:
             self._free_slot()
 
+    async def send_together(self, requests: list[Request], timing: Timing,
+                            on_error: Callable[[Error], None]) -> list[Reply | Failure | None]:
+        calls = [_Call(request, timing, needs_batch=True) for request in requests]
+        outcomes: list[Reply | Failure | None] = []
+        timer = self._enqueue(*calls)
+        try:
+            for call in calls:
+                try:
+                    outcomes.append(await call.outcome)
+                except Error as error:
+                    on_error(error)
+                    outcomes.append(Failure(self._pool.node, error.with_traceback(None)))
+            return outcomes
+        finally:
+            for call in calls:
+                call.outcome.cancel()
+                self._queue.pop(call, None)
+            if timer:
+                timer.cancel()
+
     def fail_queued(self, error: Error) -> None:
         while self._queue:
             self._queue.popitem(last=False)[0].fail(error)
 
     # ---- the queue
 
-    async def _wait(self, call: _Call) -> Reply | None:
-        self._queue[call] = None
+    def _enqueue(self, *calls: _Call) -> asyncio.TimerHandle | None:
+        """Queues calls that have the same deadline, and returns the timer that enforces it."""
+        for call in calls:
+            self._queue[call] = None
         self._dispatch_soon()
-        loop = asyncio.get_running_loop()
-        left, outcome = call.timing.deadline - monotonic(), call.outcome
-        timer = None if left == math.inf else loop.call_later(left, self._expire, call)
+        loop, left = asyncio.get_running_loop(), calls[0].timing.deadline - monotonic()
+        return None if left == math.inf else loop.call_later(left, self._expire, calls)
+
+    async def _wait(self, call: _Call) -> Reply | None:
+        timer, outcome = self._enqueue(call), call.outcome
         try:
             return await outcome
         except asyncio.CancelledError:
@@ -137,10 +166,11 @@ class _Lane:
             if timer:
                 timer.cancel()
 
-    def _expire(self, call: _Call) -> None:
+    def _expire(self, calls: tuple[_Call, ...]) -> None:
         node = self._pool.node
-        call.fail(Indeterminate(f"{node} {TIMED_OUT}") if call.is_sent
-                  else NotSent(f"the call timed out while it waited for earlier calls to {node}"))
+        unsent = NotSent(f"the call timed out while it waited for earlier calls to {node}")
+        for call in calls:
+            call.fail(Indeterminate(f"{node} {TIMED_OUT}") if call.is_sent else unsent)
 
     def _free_slot(self) -> None:
         self._in_flight -= 1
@@ -159,7 +189,8 @@ class _Lane:
         may_batch = self._no_batches not in self._fallbacks
         slots = self._slots.with_batches if may_batch else self._slots.without_batches
         while self._in_flight < slots and (calls := self._take(MAX_ITEMS if may_batch else 1)):
-            self._in_flight += 1
+            if len(calls) > 1 or not calls[0].needs_batch:
+                self._in_flight += 1
             if len(calls) == 1:
                 calls[0].outcome.set_result(None)
             else:
@@ -301,6 +332,14 @@ class Lanes:
             return lane.send(request, timing, None)
         call = _Call(request, timing)  # The size of the head is known only now.
         return (lane if call.item else self._large).send(request, timing, call)
+
+    async def send_together(self, requests: list[Request], timing: Timing,
+                            on_error: Callable[[Error], None]) -> list[Reply | Failure | None]:
+        """Sends requests of one lane in batches, and returns None for each that cannot join one.
+
+        It calls `on_error` without waiting for the later requests, which may still be queued.
+        """
+        return await self._lane_for(requests[0]).send_together(requests, timing, on_error)
 
     def _lane_for(self, request: Request) -> _Lane:
         if len(request.body) > MAX_BODY:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import math
+from functools import partial
 from typing import Awaitable, Callable
 
 from ...errors import Error, Indeterminate, Limit, Unavailable, error_of
@@ -123,16 +124,13 @@ class Transport(Failover):
 
     async def send(self, node: Node, request: Request, timing: Timing) -> Reply:
         """Makes one attempt. If the node fails it, the calls that wait for that node move on."""
-        lanes = self._lanes[node]
         is_alone = request.path is Path.ALONE or request.path is Path.PINNED
-        send = self.pools[node].exchange if is_alone else lanes.send
+        send = self.pools[node].exchange if is_alone else self._lanes[node].send
         self.runtime.check_open()
         try:
             reply = await send(request, timing)
         except (Unavailable, Indeterminate) as error:
-            if len(self.nodes) > 1 and not (isinstance(error, NotSent) or is_committed(error)
-                                            or error.code in ("session_ended", "passive")):
-                lanes.move_on(has_responded="status" in error.problem)
+            self._move_on_after(node, error)
             raise
         except Error as error:
             if error.problem.get("status") in ORDINARY_REFUSALS:
@@ -144,6 +142,29 @@ class Transport(Failover):
             self.addresses.confirm(node)
         await self._after_answer(node, request, timing.deadline)
         return reply
+
+    async def read_together(self, requests: list[Request],
+                            tries: Tries) -> list[Reply | Failure | None]:
+        """Makes the first attempt of `call` for reads that differ only in their names.
+
+        This saves a task and a timer for each of them. It returns None for a read that it has not
+        sent. The caller passes that read or a failed one to `call`, with a copy of `tries`.
+        """
+        if len(requests) == 1 or self.on_answer:
+            return [None] * len(requests)
+        self.runtime.check_open()
+        node = self.node
+        timing = self.timing_of_call(requests[0], tries, self.settings.fails_over_early, 0,
+                                     tries.end)
+        return await self._lanes[node].send_together(requests, timing,
+                                                     partial(self._move_on_after, node))
+
+    def _move_on_after(self, node: Node, error: Error) -> None:
+        """Sends the calls that wait for the node elsewhere, if the error is a failure of it."""
+        if isinstance(error, (Unavailable, Indeterminate)) and len(self.nodes) > 1 and not (
+                isinstance(error, NotSent) or is_committed(error)
+                or error.code in ("session_ended", "passive")):
+            self._lanes[node].move_on(has_responded="status" in error.problem)
 
     async def _after_answer(self, node: Node, request: Request, end: float) -> None:
         """Leaves half of the remaining time for the call's further requests."""
