@@ -1,7 +1,8 @@
-"""The keys of `get_many` share their first attempt."""
+"""The keys of `get_many` share their first attempt, and `put_many` fits into the window."""
 
 from __future__ import annotations
 
+import asyncio
 import re
 from typing import Any
 from unittest import mock
@@ -10,6 +11,8 @@ import pytest
 from pytest import raises
 
 import coterie
+from coterie._core.services import many
+from coterie._core.session.window import URGENT_SHARE
 from coterie._core.transport import batches, lanes, retries
 from mock_node import Exchange, MockNode
 from support import CLIENT, PATIENCE, LiveCluster, beside
@@ -146,3 +149,21 @@ def test_the_waiting_keys_of_get_many_leave_a_node_that_has_failed(
         second.drop()
         assert texts(reading.result(PATIENCE)) == list(items.items())
     assert node.count("POST batch") == 2
+
+
+async def test_put_many_leaves_room_in_the_window(nodes: LiveCluster, name: str) -> None:
+    async def put(*arguments: object, **options: object) -> int:
+        await resumes.wait()
+        return 1
+
+    async with nodes.connect_async() as cluster:
+        await cluster.values.put(name, "")
+        size, resumes = cluster._client.sessions.latest.window.size, asyncio.Event()
+        assert many.MAX_WRITES < size - size // URGENT_SHARE
+        with mock.patch.object(coterie.aio.Values, "put", side_effect=put) as puts:
+            writing = asyncio.create_task(
+                cluster.values.put_many({str(number): "" for number in range(size)}))
+            await asyncio.to_thread(eventually, lambda: puts.call_count >= many.MAX_WRITES)
+            assert puts.call_count == many.MAX_WRITES
+            resumes.set()
+            assert len(await writing) == size

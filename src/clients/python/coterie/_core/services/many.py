@@ -18,7 +18,8 @@ from .client import Client
 K = TypeVar("K")
 T = TypeVar("T")
 
-MAX_WRITES = 512  # This many writes fill two batches.
+# This many writes leave room in a session's window. With more, each would have to wait for it.
+MAX_WRITES = 384
 
 
 def refuses_key(error: Exception) -> bool:
