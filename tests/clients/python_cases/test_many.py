@@ -89,6 +89,17 @@ def test_get_many_repeats_only_the_keys_that_have_failed(node: MockNode) -> None
     assert retry.query["stale"] == "true" and node.count("GET values") == 1
 
 
+def test_get_many_repeats_a_key_while_the_others_are_still_arriving(node: MockNode) -> None:
+    node.has_batches = True
+    reading = beside(started(node.cluster).values.get_many, list("ab"))
+    early, late = error_frame(1, 503, "no_quorum"), value_frame(0, "a")
+    batch = next_batch(node).send(f"{HEAD}Content-Length: {len(early + late)}\r\n\r\n{early}")
+    respond_with_name(node.next("GET values"))
+    batch.send(late)
+    assert texts(reading.result(PATIENCE)) == [("a", "a"), ("b", "b")]
+    assert node.count("GET values") == 1
+
+
 def test_get_many_raises_the_refusal_of_a_key(node: MockNode) -> None:
     node.has_batches = True
     reading = beside(started(node.cluster).values.get_many, list("ab"))

@@ -66,6 +66,8 @@ def test_a_thread_that_is_waking_the_loop_does_not_delay_other_threads():
 
 def test_a_queued_call_completes_if_the_loop_stops_before_it_is_woken():
     async def last():
+        with mock.patch.object(thread._loop, "call_soon_threadsafe"):
+            thread.soon(lambda: 1 / 0)
         calls.append(begin_slow_call(thread, resumes))
 
     thread, resumes, calls = LoopThread(), threading.Event(), []

@@ -86,7 +86,10 @@ class LoopThread:
         return os.getpid() != self._process
 
     def soon(self, what: Callable[[], object]) -> None:
-        """Runs `what` on the loop, in a copy of the caller's context, or raises Closed."""
+        """Runs `what` on the loop, in a copy of the caller's context, or raises Closed.
+
+        It runs after the earlier calls of this method, but possibly before other callbacks.
+        """
         if self.is_inherited():
             raise Closed("the client is closed" if self.is_stopped else INHERITED)
         call = copy_context(), what
@@ -104,7 +107,10 @@ class LoopThread:
     def _run_calls(self) -> None:
         for _ in range(len(self._calls)):
             context, what = self._calls.popleft()
-            context.run(what)
+            try:
+                context.run(what)
+            except Exception as error:  # It must not strand the remaining calls.
+                self._loop.call_exception_handler({"message": f"{what} failed", "exception": error})
 
     def run(self, make: Callable[[], Awaitable[T]],
             undo: Callable[[T], Awaitable[object]] | None = None) -> T:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import copy
 from typing import Awaitable, Callable, Collection, TypeVar
@@ -10,8 +11,8 @@ from ...errors import BadArgument, Error, Indeterminate, Limit, NotFound
 from ...records import Duration, Value
 from ..common.waiting import gather
 from ..transport.http import Reply
-from ..transport.lanes import MAX_ITEMS, READS
-from ..transport.retries import Failure, passes
+from ..transport.lanes import MAX_ITEMS, READS, Attempt
+from ..transport.retries import passes
 from . import values
 from .client import Client
 
@@ -57,23 +58,29 @@ async def get_each(client: Client, keys: list[str], stale: bool,
                    max_age: Duration | None) -> dict[str, Value]:
     """Returns the values of the keys that exist. The keys of a batch share their first attempt."""
     found: dict[str, Value] = {}
+    transport = client.transport
+
+    async def store(key: str, read: Awaitable[Reply]) -> None:
+        with contextlib.suppress(NotFound):
+            found[key] = values.value_in(await read, key)
 
     async def get_group(group: list[str]) -> None:
-        async def get_alone(key: str) -> None:
-            with contextlib.suppress(NotFound):
-                found[key] = values.value_in(await client.transport.call(
-                    requests[key], tries=copy.copy(tries), failure=unanswered[key]), key)
-
         requests = {key: values.read_of(key, stale, max_age) for key in group}
-        tries = client.tries_for(requests[group[0]])
-        outcomes = await client.transport.read_together(list(requests.values()), tries)
-        unanswered: dict[str, Failure | None] = {}
-        for key, outcome in zip(group, outcomes):
-            if isinstance(outcome, Reply):
-                found[key] = values.value_in(outcome, key)
-            elif not (outcome and isinstance(outcome.error, NotFound)):
-                unanswered[key] = outcome
-        await call_each(unanswered, get_alone, MAX_ITEMS)
+        node, tries = transport.node, client.tries_for(requests[group[0]])
+        if len(group) == 1 or transport.on_answer:
+            return await call_each(group, lambda key: store(
+                key, transport.call(requests[key], tries=copy.copy(tries))), MAX_ITEMS)
+        with transport.begin_reads(node, list(requests.values()), tries) as attempts:
+            # A key that has failed must not wait for the others before it is retried.
+            await asyncio.wait(attempts, return_when=asyncio.FIRST_EXCEPTION)
+            unanswered: dict[str, Attempt] = {}
+            for key, attempt in zip(group, attempts):
+                if attempt.done() and not attempt.exception() and (reply := attempt.result()):
+                    found[key] = values.value_in(reply, key)
+                elif not (attempt.done() and isinstance(attempt.exception(), NotFound)):
+                    unanswered[key] = attempt
+            await call_each(unanswered, lambda key: store(
+                key, transport.finish_read(node, requests[key], tries, unanswered[key])), MAX_ITEMS)
 
     groups = [keys[first:first + MAX_ITEMS] for first in range(0, len(keys), MAX_ITEMS)]
     await call_each(groups, get_group, READS.with_batches)

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import copy
 import math
 from collections import OrderedDict
-from typing import Awaitable, Callable, NamedTuple
+from typing import Awaitable, Iterator, NamedTuple, Optional
 
 from ...errors import Closed, Error, Indeterminate, Unavailable
 from ..common.clock import monotonic
@@ -19,7 +20,9 @@ from .nodes import Node
 from .parser import ProtocolError
 from .pool import Pool
 from .replies import NotSent, foreign, is_blocked_by_proxy, reply_to
-from .retries import Failure, is_refused_by_proxy
+from .retries import is_refused_by_proxy
+
+Attempt = asyncio.Future[Optional[Reply]]  # None means that the request cannot join a batch.
 
 MAX_ITEMS = 256
 MAX_BYTES = 256 << 10
@@ -71,7 +74,7 @@ class _Call:
         self.timing = timing
         self.needs_batch = needs_batch
         self.is_sent = False
-        self.outcome: asyncio.Future[Reply | None] = asyncio.get_running_loop().create_future()
+        self.outcome: Attempt = asyncio.get_running_loop().create_future()
         self.item = b""  # It stays empty if the call must travel alone.
         if len(request.body) <= MAX_BODY:
             item = batches.item_of(request, timing.timeout_ms)
@@ -118,19 +121,12 @@ class _Lane:
         finally:
             self._free_slot()
 
-    async def send_together(self, requests: list[Request], timing: Timing,
-                            on_error: Callable[[Error], None]) -> list[Reply | Failure | None]:
+    @contextlib.contextmanager
+    def send_together(self, requests: list[Request], timing: Timing) -> Iterator[list[Attempt]]:
         calls = [_Call(request, timing, needs_batch=True) for request in requests]
-        outcomes: list[Reply | Failure | None] = []
         timer = self._enqueue(*calls)
         try:
-            for call in calls:
-                try:
-                    outcomes.append(await call.outcome)
-                except Error as error:
-                    on_error(error)
-                    outcomes.append(Failure(self._pool.node, error.with_traceback(None)))
-            return outcomes
+            yield [call.outcome for call in calls]
         finally:
             for call in calls:
                 call.outcome.cancel()
@@ -333,13 +329,10 @@ class Lanes:
         call = _Call(request, timing)  # The size of the head is known only now.
         return (lane if call.item else self._large).send(request, timing, call)
 
-    async def send_together(self, requests: list[Request], timing: Timing,
-                            on_error: Callable[[Error], None]) -> list[Reply | Failure | None]:
-        """Sends requests of one lane in batches, and returns None for each that cannot join one.
-
-        It calls `on_error` without waiting for the later requests, which may still be queued.
-        """
-        return await self._lane_for(requests[0]).send_together(requests, timing, on_error)
+    def send_together(self, requests: list[Request],
+                      timing: Timing) -> contextlib.AbstractContextManager[list[Attempt]]:
+        """Sends requests of one lane in batches. Leaving the context abandons them."""
+        return self._lane_for(requests[0]).send_together(requests, timing)
 
     def _lane_for(self, request: Request) -> _Lane:
         if len(request.body) > MAX_BODY:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import copy
 import math
-from functools import partial
-from typing import Awaitable, Callable
+from typing import Awaitable, Callable, Iterator
 
 from ...errors import Error, Indeterminate, Limit, Unavailable, error_of
 from ..common.clock import monotonic
@@ -18,7 +18,7 @@ from .addresses import BRIEF, Addresses
 from .connections import Connection
 from .failover import LATENESS, Failover, Settings
 from .http import NODE_SHARE, Path, Reply, Request, Timing
-from .lanes import Lanes
+from .lanes import Attempt, Lanes
 from .nodes import Node
 from .replies import NotSent
 from .retries import Failure, Tries, interruption_of, is_committed, passes, stopped_node
@@ -143,23 +143,37 @@ class Transport(Failover):
         await self._after_answer(node, request, timing.deadline)
         return reply
 
-    async def read_together(self, requests: list[Request],
-                            tries: Tries) -> list[Reply | Failure | None]:
+    @contextlib.contextmanager
+    def begin_reads(self, node: Node, requests: list[Request],
+                    tries: Tries) -> Iterator[list[Attempt]]:
         """Makes the first attempt of `call` for reads that differ only in their names.
 
-        This saves a task and a timer for each of them. It returns None for a read that it has not
-        sent. The caller passes that read or a failed one to `call`, with a copy of `tries`.
+        This saves a task and a timer for each of them. It cannot be used while `on_answer` is set.
         """
-        if len(requests) == 1 or self.on_answer:
-            return [None] * len(requests)
+        def on_done(attempt: Attempt) -> None:
+            if not attempt.cancelled() and (error := attempt.exception()):
+                self._move_on_after(node, error)
+
         self.runtime.check_open()
-        node = self.node
         timing = self.timing_of_call(requests[0], tries, self.settings.fails_over_early, 0,
                                      tries.end)
-        return await self._lanes[node].send_together(requests, timing,
-                                                     partial(self._move_on_after, node))
+        with self._lanes[node].send_together(requests, timing) as attempts:
+            for attempt in attempts:
+                attempt.add_done_callback(on_done)
+            yield attempts
 
-    def _move_on_after(self, node: Node, error: Error) -> None:
+    async def finish_read(self, node: Node, request: Request, tries: Tries,
+                          attempt: Attempt) -> Reply:
+        """Continues one read of `begin_reads` as a call of its own."""
+        failure = None
+        try:
+            if reply := await attempt:
+                return reply
+        except Error as error:
+            failure = Failure(node, error.with_traceback(None))
+        return await self.call(request, tries=copy.copy(tries), failure=failure)
+
+    def _move_on_after(self, node: Node, error: BaseException) -> None:
         """Sends the calls that wait for the node elsewhere, if the error is a failure of it."""
         if isinstance(error, (Unavailable, Indeterminate)) and len(self.nodes) > 1 and not (
                 isinstance(error, NotSent) or is_committed(error)
