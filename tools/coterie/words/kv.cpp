@@ -20,6 +20,7 @@ void check_order(const CLI::App& txn) {
     const bool writes = option == put || option == add;
     if (writes ? word % 2 != 0 : option != remove && option != remove_prefix) continue;
     const auto& key = option->results().at(word);
+    if (key.empty()) continue;  // The node refuses it, and names the cause.
     const auto earlier = last_writes.lower_bound(key);
     const bool overlaps = earlier != last_writes.end() &&
                           (option == remove_prefix ? earlier->first.starts_with(key) : earlier->first == key);
