@@ -5,6 +5,7 @@ usage: COTERIE=path/to/coterie [COTERIE_RELEASED=ARCHIVES] [DEBIAN_ROOT=DIRECTOR
 
 The pages are docs/how-to/deploy-an-application.md and managed-node-runbook.md. If COTERIE_RELEASED names the newest release, the
 machines start with its program, and are upgraded. machines.py says how they are isolated.
+If COTERIE was not built with Debian's compiler, COTERIE_DEBIAN_BUILD must name a build that was. tools/test sets it.
 """
 
 import contextlib
@@ -26,12 +27,14 @@ sys.dont_write_bytecode = True
 sys.path.insert(1, str(ROOT / "tests/integration"))
 
 import machines  # noqa: E402
+from installed import DEBIAN_BUILD  # noqa: E402
 from machines import TIMEOUT, Failure, call  # noqa: E402
 from nodes import COTERIE, check, eventually, finish, same, skip  # noqa: E402
 from released import COMMITS, released  # noqa: E402
 
 T = TypeVar("T")
 
+NEW_PROGRAM = str(DEBIAN_BUILD / "tools/coterie/coterie")
 DATA = "/var/lib/shop/node"
 SETTINGS = "/etc/shop/coterie.toml"
 PROGRAM = "/srv/shop/venv/bin/coterie"
@@ -230,7 +233,7 @@ def roll(title: str, shops: list[Shop], change: Callable[[Shop], None], is_updat
 
 def upgrade(shops: list[Shop]) -> None:
     version = call(COTERIE, "--version").split()[1]
-    roll("a new version", shops, lambda shop: shop.install_program(COTERIE), lambda shop: shop.ask("status").get("version") == version)
+    roll("a new version", shops, lambda shop: shop.install_program(NEW_PROGRAM), lambda shop: shop.ask("status").get("version") == version)
 
 
 def change_setting(shops: list[Shop]) -> None:
@@ -362,7 +365,7 @@ def main() -> None:
     newest = list(COMMITS.values())[-1]
     old = released(rack.folder / "released", "coterie")[newest] if newest in os.environ.get("COTERIE_RELEASED", "") else None
     try:
-        set_up(shops, old or COTERIE, rack.folder)
+        set_up(shops, old or NEW_PROGRAM, rack.folder)
         if old:
             upgrade(shops)
         else:
