@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import re
 from typing import Any
 from unittest import mock
@@ -98,6 +99,36 @@ def test_get_many_repeats_a_key_while_the_others_are_still_arriving(node: MockNo
     batch.send(late)
     assert texts(reading.result(PATIENCE)) == [("a", "a"), ("b", "b")]
     assert node.count("GET values") == 1
+
+
+def test_a_leftover_key_does_not_wait_for_the_rest_of_its_group(node: MockNode) -> None:
+    node.has_batches, values = True, started(node.cluster).values
+    with mock.patch.object(lanes, "MAX_ITEMS", 2):
+        reading = beside(values.get_many, list("abc"))
+        first, second = sorted((next_batch(node), next_batch(node)), key=keys_in)
+    assert keys_in(second) == ["c"]
+    respond(second, value_frame(0, "c"))
+    respond(first, value_frame(0, "a"), value_frame(1, "b"))
+    assert texts(reading.result(PATIENCE)) == [(key, key) for key in "abc"]
+
+
+def test_a_late_missing_key_does_not_keep_the_values_alive(node: MockNode) -> None:
+    def values_alive() -> int:
+        return sum(type(one) is coterie.Value and one.key == "kept" for one in gc.get_objects())
+
+    node.has_batches, values = True, started(node.cluster).values
+    early, late = error_frame(0, 503, "no_quorum"), error_frame(1, 404, "not_found")
+    gc.disable()
+    try:
+        reading = beside(lambda: list(values.get_many(["kept", "missing"])))
+        batch = next_batch(node).send(f"{HEAD}Content-Length: {len(early + late)}\r\n\r\n{early}")
+        retry = node.next("GET values")
+        batch.send(late)
+        respond_with_name(retry)
+        assert reading.result(PATIENCE) == ["kept"]
+        eventually(lambda: not values_alive())
+    finally:
+        gc.enable()
 
 
 def test_get_many_raises_the_refusal_of_a_key(node: MockNode) -> None:

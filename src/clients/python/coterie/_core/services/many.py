@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import copy
 from typing import Awaitable, Callable, Collection, TypeVar
 
@@ -61,8 +60,10 @@ async def get_each(client: Client, keys: list[str], stale: bool,
     transport = client.transport
 
     async def store(key: str, read: Awaitable[Reply]) -> None:
-        with contextlib.suppress(NotFound):
+        try:
             found[key] = values.value_in(await read, key)
+        except NotFound as error:
+            error.__traceback__ = None  # Its reference cycle would keep all values alive.
 
     async def get_group(group: list[str]) -> None:
         requests = {key: values.read_of(key, stale, max_age) for key in group}

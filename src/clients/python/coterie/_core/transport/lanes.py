@@ -185,12 +185,13 @@ class _Lane:
         may_batch = self._no_batches not in self._fallbacks
         slots = self._slots.with_batches if may_batch else self._slots.without_batches
         while self._in_flight < slots and (calls := self._take(MAX_ITEMS if may_batch else 1)):
-            if len(calls) > 1 or not calls[0].needs_batch:
+            first = calls[0]
+            if len(calls) > 1 or (first.needs_batch and first.item and may_batch):
                 self._in_flight += 1
-            if len(calls) == 1:
-                calls[0].outcome.set_result(None)
-            else:
                 self._start_batch(calls)
+            else:
+                self._in_flight += 0 if first.needs_batch else 1
+                first.outcome.set_result(None)
 
     def _take(self, limit: int) -> list[_Call]:
         calls: list[_Call] = []
