@@ -34,6 +34,7 @@ sys.path[1:1] = [str(ROOT / "tests/clients"), str(ROOT / "tests/integration"), s
 
 import network  # noqa: E402
 from client_builds import copy_with_dependencies, install_typescript, missing_node, quick_node, require, run, skip as skip_all, typescript_build  # noqa: E402
+from managed_apps import install  # noqa: E402
 from nodes import COTERIE, TIMEOUT, TIMING, alive, check, eventually, finish, results, same, skip, workspace  # noqa: E402
 from released import COMMITS, released  # noqa: E402
 
@@ -132,8 +133,7 @@ class Machine(abc.ABC):
 
     def unpack(self, release: Release) -> None:
         directory = shutil.copytree(APPS, self.folder / release.name)
-        (directory / "bin").mkdir()
-        shutil.copy(release.version.program, directory / "bin/coterie")
+        install(release.version.program, directory / "bin")
         for package in release.version.packages.iterdir():
             (directory / package.name).symlink_to(package)
         if release.has_key:

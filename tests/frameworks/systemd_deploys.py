@@ -29,6 +29,7 @@ sys.path.insert(1, str(ROOT / "tests/integration"))
 import machines  # noqa: E402
 from installed import DEBIAN_BUILD  # noqa: E402
 from machines import TIMEOUT, Failure, call  # noqa: E402
+from managed_apps import install  # noqa: E402
 from nodes import COTERIE, check, eventually, finish, same, skip  # noqa: E402
 from released import COMMITS, released  # noqa: E402
 
@@ -92,8 +93,7 @@ class Shop(machines.Machine):
             if not self.path(library).exists():
                 self.path(library).parent.mkdir(parents=True, exist_ok=True)
                 shutil.copy(library, self.path(library))
-        self.path(PROGRAM).unlink(missing_ok=True)
-        shutil.copy(program, self.path(PROGRAM))
+        install(program, self.path(PROGRAM).parent)
 
     def switch_to(self, release: str, prelude: str = "") -> None:
         directory = f"/srv/shop/releases/{release}"

@@ -4,7 +4,8 @@ import os
 import pathlib
 import subprocess
 import sys
-import tarfile
+
+from archives import unpack
 
 # The commits of the releases that tests run, oldest first. This version works beside the last one. The one before it only shows
 # how a node treats a cluster that is too old.
@@ -28,8 +29,7 @@ def released(folder, program, only=None):
         place = pathlib.Path(given).absolute()
         name = place.name.split(".")[0]
         if place.is_file() and ".tar" in place.name:
-            with tarfile.open(place) as archive:
-                archive.extractall(pathlib.Path(folder) / name)
+            unpack(place, pathlib.Path(folder) / name)
             place = pathlib.Path(folder) / name
         elif place.is_file():  # the command itself
             name, place = place.parent.name, place.parent
