@@ -75,11 +75,12 @@ def offered_key(node):
 def unsent_write(node):
     node.grant["window"] = 1
     node.on(PUT, in_session("h1", hold, ok(revision=5)))
-    calls = node.connect(asynchronous=True).together("put", puts(2))
-    node.wait(PUT)
+    calls = dict(zip("01", node.connect(asynchronous=True).together("put", puts(2))))
+    sent = node.wait(PUT).name  # If opening the session takes several attempts, either call can go first.
+    [unsent] = calls.keys() - {sent}
     node.end_session("h1")
-    equal([call.outcome() for call in calls], ["indeterminate", 5])
-    equal({(one.name, one.handle, one.sequence) for one in node.seen(PUT)}, {("0", "h1", "1 0 0"), ("1", "h2", "1 0 0")})
+    equal((calls[sent].outcome(), calls[unsent].outcome()), ("indeterminate", 5))
+    equal({(one.name, one.handle, one.sequence) for one in node.seen(PUT)}, {(sent, "h1", "1 0 0"), (unsent, "h2", "1 0 0")})
     equal(node.wait(CLOSE).sequence, "0 1 1")
 
 
