@@ -19,7 +19,6 @@ from waiting import eventually
 
 STEP, MIN_CYCLES, MAX_CYCLES = 3, 10, 40
 STABLE_CONNECTION = 1.0  # A client resets its backoff after a connection has lasted for this many seconds.
-SESSION_TTL = 30  # After an election, a job run waits for the next renewal, which takes up to a third of this.
 MAX_BACKOFF = 2.0  # Background retries are at most this many seconds apart.
 
 Repeat = Callable[[range], None]  # It runs the cycles with these numbers.
@@ -39,7 +38,7 @@ class Subject:
             name, client = next(names), None
             try:
                 client = self.bed.connect(driver=self.driver, addresses=[self.relay.address], application=name, instance="i",
-                                          asynchronous=self.asynchronous, job_concurrency=1, session_ttl=SESSION_TTL, **options)
+                                          asynchronous=self.asynchronous, job_concurrency=1, **options)
                 handles = Handles(client, self.peer, name)
                 handles.local_job.close()  # Its history would grow to 100 runs.
                 return handles
