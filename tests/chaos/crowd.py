@@ -35,7 +35,7 @@ import network  # noqa: E402
 from crowd_nodes import PATIENCE, SEEDS, cost, hosts, processes, serf_agents  # noqa: E402
 from harness import check_eventually  # noqa: E402
 from nodes import check, eventually, finish, results, skip  # noqa: E402
-from released import COMMITS, released  # noqa: E402
+from released import COMMIT, export, released  # noqa: E402
 
 P = TypeVar("P", bound=processes)
 Tell = Callable[[str, float], None]
@@ -255,14 +255,10 @@ def roll(h: hosts, today: str, o: argparse.Namespace, tell: Tell) -> None:
 
 def released_host(folder: pathlib.Path) -> str | None:
     """Builds crowd_host with the previous release, or returns None if its library or its headers are missing."""
-    commit = list(COMMITS.values())[-1]
-    headers = subprocess.run(["git", "-C", HERE.parent.parent, "archive", commit, "include"], capture_output=True) if shutil.which("git") else None
-    if not headers or headers.returncode != 0:
-        return None
     with contextlib.suppress(SystemExit):
-        [library] = released(folder, "libcoterie.so.?", only=commit).values()
+        [library] = released(folder, "libcoterie.so.?", only=COMMIT).values()
         beside = pathlib.Path(library).parent
-        subprocess.run(["tar", "-x", "-C", beside], input=headers.stdout, check=True)
+        export(beside, "include")
         # An RPATH counts before LD_LIBRARY_PATH, which may name today's library.
         subprocess.run([*os.environ.get("CXX", "c++").split(), "-std=c++20", "-pthread", f"-I{beside}/include", HERE / "crowd_host.cpp", library,
                         f"-Wl,--disable-new-dtags,-rpath,{beside}", "-o", beside / "crowd_host"], check=True)

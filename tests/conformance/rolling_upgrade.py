@@ -19,14 +19,13 @@ import nodes  # noqa: E402
 from api import door  # noqa: E402
 from expect import equals  # noqa: E402
 from languages import LANGUAGES  # noqa: E402
-from released import COMMITS, released  # noqa: E402
+from released import COMMIT, VERSION, export, released  # noqa: E402
 from scenarios.without_sessions import work_without_session  # noqa: E402
 from testbed import NODES, open_testbed  # noqa: E402
 from waiting import eventually  # noqa: E402
 from workload import Application, survive  # noqa: E402
 
 INCREMENTS_PER_NODE = 200
-VERSION, COMMIT = list(COMMITS.items())[-1]
 BUILD_DRIVERS = """
 import json, pathlib, sys
 sys.path += ["../integration", "../clients"]
@@ -37,8 +36,7 @@ print(json.dumps({name: build(pathlib.Path(sys.argv[1], name)) for name, build i
 
 def released_drivers(folder: pathlib.Path) -> dict[str, list[str]]:
     """Builds the previous release's clients with its own scripts, and returns the commands of their drivers."""
-    archive = subprocess.check_output(["git", "-C", TESTS.parent, "archive", COMMIT])
-    subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
+    export(folder)
     environment = {name: value for name, value in os.environ.items() if name != "CLIENT_BUILDS"}  # That directory has today's clients.
     done = subprocess.run([sys.executable, "-c", BUILD_DRIVERS, folder], cwd=folder / "tests/conformance", env=environment, stdout=subprocess.PIPE, text=True)
     assert done.returncode == 0, done.stdout

@@ -36,10 +36,9 @@ import network  # noqa: E402
 from client_builds import copy_with_dependencies, install_typescript, missing_node, quick_node, require, run, skip as skip_all, typescript_build  # noqa: E402
 from managed_apps import install  # noqa: E402
 from nodes import COTERIE, TIMEOUT, TIMING, alive, check, eventually, finish, results, same, skip, workspace  # noqa: E402
-from released import COMMITS, released  # noqa: E402
+from released import COMMIT as OLD_COMMIT, VERSION as OLD_VERSION, export, has_sources, released  # noqa: E402
 
 APPS = ROOT / "tests/frameworks/deploys_apps"
-OLD_VERSION, OLD_COMMIT = list(COMMITS.items())[-1]
 WORKERS = 2
 
 T = TypeVar("T")
@@ -385,11 +384,10 @@ def test(folder: pathlib.Path, kind: type[Machine], versions: list[Version]) -> 
 
 def find_versions(top: pathlib.Path) -> list[Version]:
     today = Version(pathlib.Path(COTERIE).resolve(), ROOT / "src/clients", top / "today")
-    archive = subprocess.run(["git", "-C", ROOT, "archive", OLD_COMMIT, "src/clients/python", "src/clients/typescript"], capture_output=True)
-    if OLD_COMMIT not in os.environ.get("COTERIE_RELEASED", "") or archive.returncode != 0:
+    if OLD_COMMIT not in os.environ.get("COTERIE_RELEASED", "") or not has_sources():
         skip("a new version", f"it needs version {OLD_VERSION} ({OLD_COMMIT}) in COTERIE_RELEASED and in git")
         return [today]
-    subprocess.run(["tar", "-x", "-C", top], input=archive.stdout, check=True)
+    export(top, "src/clients/python", "src/clients/typescript")
     return [Version(pathlib.Path(released(top / "released", "coterie", only=OLD_COMMIT)[OLD_COMMIT]), top / "src/clients", top / "old"), today]
 
 

@@ -27,9 +27,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(HERE.parent / "integration"))
 
 from nodes import TIMING, workspace  # noqa: E402
-from released import COMMITS, released  # noqa: E402
-
-VERSION, COMMIT = list(COMMITS.items())[-1]
+from released import COMMIT, VERSION, export, has_sources, released  # noqa: E402
 
 
 def has_pytest(python):
@@ -41,10 +39,9 @@ def released_parts(folder: pathlib.Path) -> dict[str, str]:
     """Returns variables with the paths of the previous release's client and node, as far as they are available."""
     folder.mkdir()
     parts = {"RELEASED_VERSION": VERSION}
-    archive = subprocess.run(["git", "-C", HERE.parents[1], "archive", "--prefix=client/", f"{COMMIT}:src/clients/python"], capture_output=True)
-    if archive.returncode == 0:
-        subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
-        parts["RELEASED_CLIENT"] = str(folder / "client")
+    if has_sources():
+        export(folder, "src/clients/python")
+        parts["RELEASED_CLIENT"] = str(folder / "src/clients/python")
     if COMMIT in os.environ.get("COTERIE_RELEASED", ""):
         [parts["RELEASED_NODE"]] = released(folder / "nodes", "coterie", only=COMMIT).values()
     return parts

@@ -31,7 +31,7 @@ from installed import DEBIAN_BUILD  # noqa: E402
 from machines import TIMEOUT, Failure, call  # noqa: E402
 from managed_apps import install  # noqa: E402
 from nodes import COTERIE, check, eventually, finish, same, skip  # noqa: E402
-from released import COMMITS, released  # noqa: E402
+from released import COMMIT, released  # noqa: E402
 
 T = TypeVar("T")
 
@@ -362,14 +362,13 @@ def main() -> None:
         sys.exit(77)
     rack = machines.isolate(["gunicorn", "procps", "python3-venv"])
     shops = [Shop(rack, f"shop{number}", number) for number in (1, 2, 3)]
-    newest = list(COMMITS.values())[-1]
-    old = released(rack.folder / "released", "coterie")[newest] if newest in os.environ.get("COTERIE_RELEASED", "") else None
+    old = released(rack.folder / "released", "coterie")[COMMIT] if COMMIT in os.environ.get("COTERIE_RELEASED", "") else None
     try:
         set_up(shops, old or NEW_PROGRAM, rack.folder)
         if old:
             upgrade(shops)
         else:
-            skip("a new version", f"it needs the newest release ({newest}) in COTERIE_RELEASED")
+            skip("a new version", f"it needs the newest release ({COMMIT}) in COTERIE_RELEASED")
         for step in (change_setting, deploy_code, restore, lose_disk, retire):
             step(shops)
         for step in (switch_over, fail_over):

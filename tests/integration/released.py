@@ -1,15 +1,19 @@
-"""What users have of released versions: COTERIE_RELEASED names archives, folders or commands, with colons between."""
+"""The programs, sources and upgrade notes of released versions. COTERIE_RELEASED names archives, folders or commands, with colons between."""
 
 import os
 import pathlib
+import shutil
 import subprocess
 import sys
 
 from archives import unpack
 
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+GIT = ["git", f"--git-dir={ROOT / '.git'}"]  # A source tarball may be unpacked inside another repository.
 # The commits of the releases that tests run, oldest first. This version works beside the last one. The one before it only shows
 # how a node treats a cluster that is too old.
-COMMITS = dict(line.split() for line in (pathlib.Path(__file__).resolve().parents[1] / "released/versions.txt").read_text().splitlines())
+COMMITS = dict(line.split() for line in (ROOT / "tests/released/versions.txt").read_text().splitlines())
+VERSION, COMMIT = list(COMMITS.items())[-1]
 
 
 def version_of(command: str) -> list[int]:
@@ -40,3 +44,23 @@ def released(folder, program, only=None):
         print(f"no {program} of a released version: run tools/build_released, or name archives in COTERIE_RELEASED")
         sys.exit(77)
     return found
+
+
+def has_sources() -> bool:
+    """Returns whether git has the previous release."""
+    return bool(shutil.which("git")) and subprocess.run([*GIT, "cat-file", "-e", COMMIT], capture_output=True).returncode == 0
+
+
+def export(folder: pathlib.Path, *paths: str) -> None:
+    """Writes these paths of the previous release to a directory, or skips the test if git does not have the release."""
+    if not has_sources():
+        print(f"it needs a clone whose history has version {VERSION} ({COMMIT})")
+        sys.exit(77)
+    folder.mkdir(exist_ok=True)
+    subprocess.run(["tar", "-x", "-C", folder], input=subprocess.check_output([*GIT, "archive", COMMIT, *paths]), check=True)
+
+
+def upgrade_notes() -> str:
+    """Returns the changelog's notes for an upgrade from the previous release."""
+    newest = (ROOT / "CHANGELOG.md").read_text(encoding="utf-8").split("\n## ")[1]
+    return newest.partition("\n### Upgrade notes\n")[2].partition("\n### ")[0]

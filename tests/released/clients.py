@@ -12,8 +12,7 @@ from typing import Any
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "integration"))
 from nodes import COTERIE, TIMEOUT, check, cluster, eventually, finish, same, workspace  # noqa: E402
-from previous import COMMIT, export  # noqa: E402
-from released import released  # noqa: E402
+from released import COMMIT, export, released  # noqa: E402
 
 LISTED = [f"listed/{i:04}" for i in range(1_100)]  # This is more than one page in both versions.
 

@@ -17,8 +17,7 @@ import cpp_names  # noqa: E402
 from api import monitoring, over_socket  # noqa: E402
 from nodes import check, cluster, eventually, finish, skip, workspace  # noqa: E402
 from ports import free_ports  # noqa: E402
-from previous import COMMIT, ROOT, VERSION, export, upgrade_notes  # noqa: E402
-from released import released  # noqa: E402
+from released import COMMIT, ROOT, VERSION, export, released, upgrade_notes  # noqa: E402
 
 PROSE = {"description", "remedy", "summary", "title", "version"}
 # The node still honours this header, but its response never fitted the operation's schema, so only the summary describes it.

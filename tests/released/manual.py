@@ -28,7 +28,7 @@ sys.dont_write_bytecode = True
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
 from installed import BUILD, told  # noqa: E402
 from nodes import check, finish, skip, workspace  # noqa: E402
-from previous import ROOT, VERSION, export, upgrade_notes  # noqa: E402
+from released import ROOT, VERSION, export, upgrade_notes  # noqa: E402
 
 LONG = "--long" in sys.argv[1:]
 CC = [*shlex.split(os.environ.get("CC", "cc")), "-std=gnu11", "-Werror=implicit-function-declaration"]
