@@ -4,7 +4,7 @@ import itertools
 import time
 
 from expect import CLOSED, NO_EFFECT, equal, equals, fails
-from protocol.writes import puts
+from protocol.writes import burst, puts
 from rules import rule
 from scripted_node import BATCH, GET, INVALIDATE, PUT, STATUS, echo
 from waiting import eventually
@@ -13,12 +13,6 @@ from wire import drop, hold, ok, proxy, refuse, stall, when
 ACCEPT = {"get": (GET, echo), "put": (PUT, ok(revision=1))}
 # Each lane has an operation, its arguments, and its number of requests in flight at an address without batches.
 LANES = {"large": ("put", {"value": "x" * 70_000}, 2), "local": ("get", {"stale": True}, 2), "read": ("get", {}, 4), "write": ("put", {"value": ""}, 8)}
-
-
-def burst(client, operation, count, prefix=""):
-    """Starts concurrent calls with different keys, and returns them by key."""
-    calls = puts(count, prefix)
-    return dict(zip((call["key"] for call in calls), client.together(operation, calls)))
 
 
 def form_batch(node, client, operation):

@@ -15,6 +15,12 @@ def puts(count, prefix="", value=""):
     return [{"key": f"{prefix}{number}", "value": value} for number in range(count)]
 
 
+def burst(client, operation, count, prefix=""):
+    """Starts concurrent calls with different keys, and returns them by key."""
+    calls = puts(count, prefix)
+    return dict(zip((call["key"] for call in calls), client.together(operation, calls)))
+
+
 def in_session(handle, reply, otherwise):
     return when(lambda request: request.handle == handle, reply, otherwise)
 
@@ -75,7 +81,7 @@ def offered_key(node):
 def unsent_write(node):
     node.grant["window"] = 1
     node.on(PUT, in_session("h1", hold, ok(revision=5)))
-    calls = dict(zip("01", node.connect(asynchronous=True).together("put", puts(2))))
+    calls = burst(node.connect(asynchronous=True), "put", 2)
     sent = node.wait(PUT).name  # If opening the session takes several attempts, either call can go first.
     [unsent] = calls.keys() - {sent}
     node.end_session("h1")
