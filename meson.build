@@ -1,5 +1,5 @@
 project('coterie', 'cpp',
-  version: '2.0.0',
+  version: '3.0.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
   default_options: [
@@ -13,18 +13,13 @@ project('coterie', 'cpp',
 
 fs = import('fs')
 cpp = meson.get_compiler('cpp')
-if cpp.get_id() == 'gcc' and cpp.version().version_compare('<12')
-  error('g++ @0@ is too old: use version 12 or later, such as that of tools/environment.yml'.format(cpp.version()))
+if cpp.get_id() == 'gcc' and cpp.version().version_compare('<16')
+  error('coterie needs GCC 16 or later, but g++ is @0@: set CXX, or let tools/up install it from conda-forge'.format(cpp.version()))
 endif
-# The last five have false alarms in std and fmt under g++ 12 with optimisation.
-add_project_arguments('-Wshadow', '-Wconversion', '-Wno-sign-conversion', '-Wno-maybe-uninitialized', '-Wno-restrict',
-  '-Wno-stringop-overflow', '-Wno-stringop-overread', '-Wno-array-bounds', language: 'cpp')
+add_project_arguments('-Wshadow', '-Wconversion', '-Wno-sign-conversion', language: 'cpp')
 
-# Applications need these macros too, for the checks in coterie/abi.hpp. Meson has cpp_debugstl for g++ only.
+# Applications need this macro too, for the check in coterie/abi.hpp. Meson has cpp_debugstl for g++ only.
 abi_arguments = cpp.get_id() == 'gcc' and get_option('cpp_debugstl') ? ['-DCOTERIE_DEBUG_CONTAINERS'] : []
-if cpp.get_define('_GLIBCXX_RELEASE', prefix: '#include <version>').version_compare('>=16')
-  abi_arguments += '-DCOTERIE_LIBSTDCXX_16'
-endif
 add_project_arguments(abi_arguments, language: 'cpp')
 
 # With -Og, g++ cannot inline the functions that xxHash 0.8.2 and later force it to inline.

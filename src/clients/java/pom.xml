@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>coterie</groupId>
   <artifactId>coterie-client</artifactId>
-  <version>2.0.0</version>
+  <version>3.0.0</version>
   <name>coterie client</name>
   <description>Distributed locks, leader election, key-value store and queues</description>
   <licenses>

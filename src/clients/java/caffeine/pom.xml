@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>coterie</groupId>
   <artifactId>coterie-caffeine</artifactId>
-  <version>2.0.0</version>
+  <version>3.0.0</version>
   <name>coterie for Caffeine</name>
   <description>Cluster-wide invalidation for Caffeine caches</description>
   <licenses>

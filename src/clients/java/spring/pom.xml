@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>coterie</groupId>
   <artifactId>coterie-spring</artifactId>
-  <version>2.0.0</version>
+  <version>3.0.0</version>
   <name>coterie for Spring</name>
   <description>A Spring CacheManager that stores entries in a coterie cluster</description>
   <licenses>

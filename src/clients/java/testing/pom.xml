@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>coterie</groupId>
   <artifactId>coterie-testing</artifactId>
-  <version>2.0.0</version>
+  <version>3.0.0</version>
   <name>coterie test support</name>
   <description>Temporary coterie clusters for tests, with a JUnit 5 extension</description>
   <licenses>

@@ -31,7 +31,7 @@ from .records import (
     PastRun, Put, QueueControls, QueueEntry, QueueInfo, QueueOptions, Remove, RemovePrefix, Removed,
     Reset, RunOutput, Scheduled, Status, Step, Token, Touch, Value, Verified, WorkerInfo)
 
-__version__ = "2.0.0"
+__version__ = "3.0.0"
 __all__ = [
     "Add", "AddedEntry", "Admin", "Answer", "Append", "Asked", "BadArgument", "Batch", "BrokenLink",
     "Busy", "Cache", "CacheStats", "CachedReference", "Change", "Channel", "Closed", "Cluster",
