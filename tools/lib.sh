@@ -38,7 +38,8 @@ build_packages=("${command_packages[@]}" "${library_packages[@]}" tzdata)
 # Without dpkg-dev, Meson installs to lib64, where Debian does not look.
 ! command -v apt-get >/dev/null || build_packages+=(dpkg-dev ccache)
 test_packages=(catch2 python3)
-ci_packages=(clang-format flake8 mypy iproute2 iptables openssl curl git procps)
+tidy_packages=(clang-format-22 clang-tidy-22 flake8)
+ci_packages=("${tidy_packages[@]}" mypy iproute2 iptables openssl curl git procps)
 # The clients' builds need these.
 wheel_packages=(python3-pip python3-setuptools python3-wheel)
 jar_packages=(libcaffeine-java libspring-context-java junit5)
@@ -48,8 +49,7 @@ more_test_packages=("${wheel_packages[@]}" "${jar_packages[@]}" buildah checksty
   libfelix-framework-java libh2-java python3-kubernetes python3-yaml zsh libmimalloc-dev libgoogle-perftools-dev mkdocs doxygen
   python3-gevent python3-freezegun python3-gunicorn python3-django python3-pytest python3-venv python3-fastapi python3-uvicorn
   python3-httpx python3-sentry-sdk sudo supervisor golang-go patchelf)
-fuzz_packages=(clang libclang-rt-dev)
-tidy_packages=(clang-tidy libclang-dev llvm-dev)
+fuzz_packages=(clang-22 libclang-rt-22-dev)
 
 source "$root/tools/toolchain.sh"
 
@@ -115,6 +115,9 @@ need_packages() { # PACKAGES...
   [ ${#missing[@]} -le 2 ] || names+=", ..."
   step "installing ${#missing[@]} packages ($names)" apt_install "${missing[@]}"
 }
+
+# By itself, clang uses the libstdc++ of the distribution's GCC, which may be too old.
+clang_options() { printf -- '--gcc-install-dir=%q' "$(dirname "$(${CXX-c++} -print-libgcc-file-name)")"; }
 
 # Debian's Node.js is too old, so these tools do not install it.
 need_node() {

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks where tools/lint_changes starts, and that it finds missing includes, in a small repository."""
+"""Checks where tools/lint_changes starts, and what it finds, in a small repository."""
 
 import json
 import os
@@ -14,7 +14,8 @@ TOOL = pathlib.Path(__file__).resolve().parents[2] / "tools/lint_changes"
 FILES = {
     ".gitignore": "/build\n",
     "src/first.cpp": "#include <cstdint>\n",
-    "src/old.cpp": "std::int8_t exempt_until_it_changes;\n",
+    "src/old.cpp": "std::int8_t exempt_until_it_changes;\nint  *unformatted = 0;\n",
+    "script.py": "import os\n",
     "src/shared.hpp": "#pragma once\n#include <cstdint>\n",
     "src/middle.hpp": '#pragma once\n#include "shared.hpp"\n',
     "src/user.cpp": '#include "middle.hpp"\nstd::int8_t used;\n',
@@ -33,9 +34,12 @@ class Repository:
         for name, text in FILES.items():
             self.write(name, text)
         self.write("tools/lint_changes", TOOL.read_text())
+        for name in (".clang-format", ".clang-tidy"):
+            self.write(name, (TOOL.parents[1] / name).read_text())
         (self.path / "tools/jobs").symlink_to(TOOL.with_name("jobs"))
         self.write("build/unit.cpp", "".join(f"#include<{path / name}>\n" for name in FILES if name.endswith(".cpp")))
-        self.write("build/compile_commands.json", json.dumps([{"file": "unit.cpp", "command": "c++ -I../src -MD -o unit.o -c unit.cpp"}]))
+        unit = {"directory": str(path / "build"), "file": "unit.cpp", "command": "c++ -I../src -MD -o unit.o -c unit.cpp"}
+        self.write("build/compile_commands.json", json.dumps([unit]))
         self.git("init", "--initial-branch=main")
         self.release = self.commit()
         self.write("tests/released/versions.txt", f"0.1.0 0000000\n0.2.0 {self.release}\n")
@@ -53,8 +57,17 @@ class Repository:
         self.git("commit", "--message=change")
         return self.git("rev-parse", "HEAD")[:12]
 
+    def push(self) -> str:
+        commit = self.commit()
+        self.git("update-ref", "refs/remotes/origin/main", commit)
+        return commit
+
+    def forget(self) -> None:
+        shutil.rmtree(self.path / "build/cache")
+
     def expect(self, what: str, status: int, *phrases: str) -> None:
-        done = subprocess.run([sys.executable, "tools/lint_changes", "compile", "build"], cwd=self.path, capture_output=True, text=True, check=False)
+        done = subprocess.run([sys.executable, "tools/lint_changes", "build"], cwd=self.path, capture_output=True, text=True, check=False,
+                              env=os.environ | {"XDG_CACHE_HOME": str(self.path / "build/cache")})
         check(what, done.returncode == status and all(phrase in done.stdout for phrase in phrases), done.stdout + done.stderr)
 
 
@@ -63,23 +76,49 @@ def main(repository: Repository) -> None:
     pushed = repository.commit()
     repository.expect("main without a remote is checked since the release", 0, repository.release, "1 files compiled")
     repository.git("update-ref", "refs/remotes/origin/main", pushed)
-    repository.expect("so is a clean clone of main", 0, repository.release, "1 files compiled")
+    repository.forget()
+    repository.expect("so is a clean clone of main on a new machine", 0, repository.release, "1 files compiled")
+    repository.expect("a commit that has passed is not checked again", 0, pushed, "0 changed files in 0 runs", "0 files compiled")
+
+    repository.write("src/first.cpp", "#include <cstdint>\nint* first = 0;\n")
+    repository.push()
+    for attempt in ("a later commit is checked from there", "a commit that has failed is checked again"):
+        repository.expect(attempt, 1, pushed, "src/first.cpp:2: error: use nullptr")
+    repository.write("src/first.cpp", "#include <cstdint>\nint* first = nullptr;\n")
+    repository.expect("an uncommitted correction passes", 0)
+    repository.git("restore", "src")
+    repository.expect("but not for its commit", 1, pushed, "use nullptr")
+    repository.write("src/first.cpp", "#include <cstdint>\nint* first = nullptr;\n")
+    pushed = repository.push()
+
+    repository.write("src/old.cpp", "#include <cstdint>\n" + FILES["src/old.cpp"].replace("exempt_until_it_changes", "changed"))
+    repository.write("script.py", FILES["script.py"] + "print()\n")
+    repository.expect("findings in unchanged lines are not reported", 0, "2 changed files in 2 runs")
+    repository.write("src/old.cpp", "#include <cstdint>\n" + FILES["src/old.cpp"] + "int  added;\n")
+    repository.expect("a changed line must be formatted", 1, "src/old.cpp:4:4: error: code should be clang-formatted")
+    repository.git("restore", "src")
+    repository.write("script.py", "if True:\n" + FILES["script.py"])
+    repository.expect("a script that flake8 cannot parse fails", 1, "script.py:2: E999")
+    repository.git("restore", "script.py")
+    repository.write("src/first.cpp", "#include <cstdint>\nint* first = nullptr;\nvoid exempt_until_it_changes();\n")
+    repository.expect("so does an error of clang-tidy outside the changed lines", 1, "src/old.cpp:1: error: redefinition", "0 failed")
+    repository.git("restore", "src")
 
     repository.write("src/middle.hpp", FILES["src/middle.hpp"] + "std::string name();\n")
     repository.expect("an uncommitted header with a missing include fails", 1, pushed, "src/middle.hpp does not compile alone")
     repository.write("src/middle.hpp", FILES["src/middle.hpp"] + "int size();\n")
-    repository.commit()
+    checked = repository.commit()
     repository.expect("local commits on main are checked since origin/main, with a header's users", 0, pushed, "2 files compiled")
 
     repository.git("switch", "--quiet", "--create", "topic")
     repository.write("src/shared.hpp", "#pragma once\n")
     repository.commit()
-    repository.expect("a source that loses an include fails, although the header has too many users to compile", 1, pushed,
+    repository.expect("a source that loses an include fails, although the header has too many users to compile", 1, checked,
                       "src/user.cpp does not compile alone", "1 failed; only a full default build checks")
 
 
-if not shutil.which("git"):
-    print("it needs git")
+if missing := [tool for tool in ("git", "clang-format-22", "clang-tidy-22", "flake8") if not shutil.which(tool)]:
+    print("it needs", ", ".join(missing))
     sys.exit(77)
 with tempfile.TemporaryDirectory(prefix="coterie-lint-") as folder:
     main(Repository(pathlib.Path(folder).resolve()))

@@ -138,7 +138,7 @@ PLANTED = [
      "src/wire/a_requests.hpp:4: ping has no HTTP route"),
     ({"src/wire/a_requests.hpp": REQUESTS, "src/gateway/a.cpp": HEAD + "wire::ping a;\nwire::halt b;\n"},
      "src/wire/a_requests.hpp:7: halt gives a reason for having no route, but"),
-    ({"src/raft/a.cpp": HEAD + "int   f( ){return 1;}\n"}, "src/raft/a.cpp:2: not as clang-format has it"),
+    ({"src/raft/a.cpp": HEAD + "task f() { co_return; }\n"}, "src/raft/a.cpp:2: raft has co_return"),
     ({"src/raft/a.cpp": HEAD + "// T" + "ODO: later\n"}, "src/raft/a.cpp:2: 'T" + "ODO': an open end"),
     ({"src/raft/a.cpp": HEAD + "// As gone" + ".md 1 says.\n"}, "src/raft/a.cpp:2: cites gone.md, which is not there"),
     ({"docs/a.md": "[there](gone" + ".md)\n"}, "docs/a.md:1: leads to gone.md, which is not there"),
@@ -228,7 +228,7 @@ def check(repository, files, run):
     with tempfile.TemporaryDirectory() as folder:
         root = pathlib.Path(folder)
         (root / "src").mkdir()
-        for name, text in {**files, ".clang-format": (repository / ".clang-format").read_text()}.items():
+        for name, text in files.items():
             path = root / name
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(text)
@@ -236,15 +236,11 @@ def check(repository, files, run):
 
 
 def main(repository):
-    passed, skipped, failures = 0, 0, []
+    passed, failures = 0, []
     trees = [CLEAN, *(files for files, _ in PLANTED)]
     # The first two show both exit statuses of the command.
     outcomes = [check(repository, files, as_command if number < 2 else as_function) for number, files in enumerate(trees)]
     for (status, output), expected in zip(outcomes, [None, *(expected for _, expected in PLANTED)]):
-        if expected and expected.endswith("has it") and "skipped format" in output:
-            print("skipped the format check: apt-get install clang-format")
-            skipped += 1
-            continue
         good = status == 1 and any(line.startswith(expected) for line in output.splitlines()) if expected else status == 0
         if good:
             passed += 1
@@ -252,7 +248,7 @@ def main(repository):
             failures.append(((expected or "clean tree").replace(":", " "), output.strip().replace("\n", "; ")))
     for name, why in failures:
         print(f"failed {name}: {why}")
-    print(f"{passed} passed, {len(failures)} failed, {skipped} skipped")
+    print(f"{passed} passed, {len(failures)} failed")
     return 1 if failures else 0
 
 
