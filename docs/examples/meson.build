@@ -19,16 +19,16 @@ if have_libcoterie
     timeout: 60,
   )
   if add_languages('c', native: false, required: false)
-    c_host = executable('example_c_host', 'c_host.c', dependencies: [coterie_dep, dependency('threads')], override_options: 'c_std=c11')
+    c_host = executable('example_c_host', 'c_host.c', dependencies: [coterie_dep, dependency('threads')])
     in_a_new_home = 'home=$(mktemp -d) && "$0" "$home" | grep -x "welcome: ann" && rm -r "$home"'
     test('example_c_host', find_program('sh'), args: ['-c', in_a_new_home, c_host], suite: 'examples', timeout: 60)
     test('example_c_crash_test', files('../../tests/guest/crash_example.py'),
-      args: executable('example_c_crash_test', 'c_crash_test.c', dependencies: [coterie_dep, dependency('threads')], override_options: 'c_std=gnu2x'),
+      args: executable('example_c_crash_test', 'c_crash_test.c', dependencies: [coterie_dep, dependency('threads')]),
       env: {'PYTHONPATH': meson.project_source_root() / 'tests/integration'},
       suite: 'examples',
       timeout: 120,
     )
-    c_service = executable('example_c_service', 'c_service.c', dependencies: [coterie_dep, dependency('threads')], override_options: 'c_std=gnu11')
+    c_service = executable('example_c_service', 'c_service.c', dependencies: [coterie_dep, dependency('threads')])
     if is_variable('coterie_command')
       test('example_c_service', files('../../tests/chaos/c_service.py'), args: c_service, suite: 'chaos',
         env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 300)

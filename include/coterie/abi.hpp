@@ -20,10 +20,7 @@ If the library itself was built with -D_GLIBCXX_DEBUG, add -DCOTERIE_DEBUG_CONTA
 #if defined(_LIBCPP_VERSION)
 #error "libcoterie needs libstdc++: compile without -stdlib=libc++"
 #endif
-
-// libstdc++ 16 changed how std::stop_token waits. The package defines this macro if the library uses 16 or later.
-#if defined(_GLIBCXX_RELEASE) && (_GLIBCXX_RELEASE >= 16) != defined(COTERIE_LIBSTDCXX_16)
-#pragma message(                                                                                                 \
-    "only one of this program and libcoterie is built with g++ 16 or later, so destroying a std::stop_callback " \
-    "can hang: build both with the same compiler (see docs/reference/cpp.md)")
+// Earlier versions wait for a std::stop_callback in another way, so destroying one could hang.
+#if defined(_GLIBCXX_RELEASE) && _GLIBCXX_RELEASE < 16
+#error "libcoterie needs libstdc++ 16 or later: compile with GCC 16"
 #endif

@@ -83,16 +83,6 @@ struct braced_item {
   braced_item(const char*, const Char (&)[Size]) {}  // NOLINT(*-avoid-c-arrays)
 };
 using pass_a_vector_of_items = std::initializer_list<braced_item>;
-/// Matches `{.type = "type", .message = "message"}`, which g++ 12 also accepts as the iterator range of a string.
-struct designated_item {
-  struct tag {
-    constexpr explicit tag(std::nullptr_t, std::nullptr_t) {}
-  } not_positional{nullptr, nullptr};
-  const char* type{};
-  const char* const& message;
-  const char *key{}, *group{};
-};
-using pass_a_vector_instead = std::initializer_list<designated_item>;
 
 /// The base of results that later versions can extend with further functions. Their layout never changes. They are
 /// immutable, thread-safe and cheap to copy, and may outlive their node. A default-constructed one is empty.

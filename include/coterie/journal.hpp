@@ -129,9 +129,7 @@ class [[gnu::visibility("default")]] journal {
   std::vector<std::uint64_t> append(std::span<const journal_item>, const append_options&, std::error_code&);
   /// A braced list is not a batch. Pass a `std::vector<journal_item>` or an array.
   void append(detail::pass_a_vector_of_items, const append_options& = {}) = delete;
-  void append(detail::pass_a_vector_instead, const append_options& = {}) = delete;
   void append(detail::pass_a_vector_of_items, const append_options&, std::error_code&) = delete;
-  void append(detail::pass_a_vector_instead, const append_options&, std::error_code&) = delete;
 
   /// A function that processes a batch of entries and returns how much of it succeeded.
   using handler = std::function<processed(std::span<const journal_entry>)>;
@@ -266,8 +264,6 @@ class [[gnu::visibility("default")]] journal {
   }
   template <class Options = append_options>
   void async_append(detail::pass_a_vector_of_items, Options&& = {}, auto&&...) = delete;
-  template <class Options = append_options>
-  void async_append(detail::pass_a_vector_instead, Options&& = {}, auto&&...) = delete;
   auto async_take(std::size_t max, auto token) { return async_take(max)(std::move(token)); }
   auto async_peek(std::size_t max, auto token) const { return async_peek(max)(std::move(token)); }
   auto async_read(std::uint64_t after, std::size_t max, auto token) const {

@@ -368,8 +368,6 @@ class [[gnu::visibility("default")]] queue {
   /// A braced list is not a batch. Pass a `std::vector<queue_item>` or an array.
   template <class Options = add_options>
   void add(detail::pass_a_vector_of_items, Options&& = {}, auto&&...) = delete;
-  template <class Options = add_options>
-  void add(detail::pass_a_vector_instead, Options&& = {}, auto&&...) = delete;
   /// Adds an item as add() does, and also returns whether its idempotency key was already in use.
   added_entry add_if_absent(const queue_item&, const add_options& = {});
   added_entry add_if_absent(const queue_item&, const add_options&, std::error_code&);
@@ -531,8 +529,6 @@ class [[gnu::visibility("default")]] queue {
   }
   template <class Options = add_options>
   void async_add(detail::pass_a_vector_of_items, Options&& = {}, auto&&...) = delete;
-  template <class Options = add_options>
-  void async_add(detail::pass_a_vector_instead, Options&& = {}, auto&&...) = delete;
   auto async_add_if_absent(const queue_item& item, const add_options& options, auto token) {
     return async_add_if_absent(item, options)(std::move(token));
   }

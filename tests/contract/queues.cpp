@@ -86,7 +86,8 @@ work_result until_stopped(const queue_entry&, const std::stop_token& stop) {
   return work_result::retry("stopped");
 }
 
-bool comes_to(const queue& q, auto count, std::uint64_t n, call_site caller = call_site::current()) {
+bool comes_to(const queue& q, auto count, std::uint64_t n,
+              std::source_location caller = std::source_location::current()) {
   // It keeps waiting while the count approaches n, because thousands of entries take long under a sanitizer.
   auto distance = ~std::uint64_t{0};
   const auto approaches = [&](std::uint64_t now) {

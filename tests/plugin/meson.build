@@ -22,7 +22,5 @@ if have_libcoterie
     link_args: address_sanitizer,
     override_options: hardly_run,
   )
-  # The runtime of g++ 12 can guess wrong bounds for a plugin's thread-local storage, which crashes its leak check.
-  test('plugin_reload', plugin_host, args: [reloaded_plugin], suite: 'contract', timeout: 300,
-    env: {'ASAN_OPTIONS': 'intercept_tls_get_addr=0'})
+  test('plugin_reload', plugin_host, args: [reloaded_plugin], suite: 'contract', timeout: 300)
 endif

@@ -48,7 +48,7 @@ class probe {
   explicit probe(std::string name) : state_(std::make_shared<state>()) { state_->name = std::move(name); }
   void operator()(const auto&...) const { ++state_->calls; }
   bool was_called() const { return state_->calls > 0; }
-  void wait_for_calls(int count = 1, call_site caller = call_site::current()) const {
+  void wait_for_calls(int count = 1, std::source_location caller = std::source_location::current()) const {
     eventually([&] { return state_->calls.load(); }, at_least(count), patience, caller);
   }
   void require_no_copies() const { require(state_.use_count() == 1, state_->name + " was not destroyed"); }
@@ -306,7 +306,8 @@ class plugin {
   coterie::executor executor(const probe& of) const {
     return [of, on = node_.bound_executor()](std::function<void()> task) { on(std::move(task)); };
   }
-  static void end(coterie::subscription& subscription, const probe& callback, call_site caller = call_site::current()) {
+  static void end(coterie::subscription& subscription, const probe& callback,
+                  std::source_location caller = std::source_location::current()) {
     callback.wait_for_calls(1, caller);
     subscription = {};
     callback.require_no_copies();

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks the diagnostics for incompatible compiler options and for discarded results, and that source patterns of 1.3.0 compile."""
+"""Checks the diagnostics for incompatible compiler options and for discarded results, and that released source patterns compile."""
 
 import concurrent.futures
 import os
@@ -74,7 +74,7 @@ static_assert(no<cache<int, int>, detail::cache_core> && no<local_cache<int, int
 static_assert(no<cached_reference<int>, detail::cache_core>);
 """
 
-# Programs that were written for 1.3.0 may declare its types, decompose its structs and pass its functions as callables.
+# Programs that were written for an earlier release may declare its types, decompose its structs and pass its functions as callables.
 FORWARD_DECLARATIONS = "namespace coterie { struct queue_item; struct queue_entry; struct queue_info; }\n"
 RELEASED_PATTERNS = """
 subscription released_patterns(queue& q) {
@@ -258,18 +258,15 @@ def braced_lists() -> str:
     return source
 
 
-def library_mismatch() -> list[str]:
-    """Returns what is wrong with the note about a library from the other side of libstdc++ 16. It must fail no build."""
-    command = [*os.environ.get("CXX", "c++").split(), "-std=c++20", "-fsyntax-only", "-Werror", f"-I{INCLUDE}", "-xc++", "-"]
-    runs = [subprocess.run(command + options, input="#include <coterie/abi.hpp>\n", capture_output=True, text=True, check=False)
-            for options in ([], ["-DCOTERIE_LIBSTDCXX_16"])]
-    if all(run.returncode == 0 for run in runs) and sum("can hang" in run.stderr for run in runs) == 1:
-        return []
-    return [f"exactly one of two successful builds must mention the hang: {runs}"]
+def older_libstdcxx() -> list[str]:
+    """Returns a finding unless a libstdc++ before version 16 is refused."""
+    source = "#include <version>\n#undef _GLIBCXX_RELEASE\n#define _GLIBCXX_RELEASE 15\n#include <coterie/abi.hpp>\n"
+    status, said = errors_of(source)
+    return [] if status != 0 and "compile with GCC 16" in said[0] else [f"libstdc++ 15 is not refused: {said}"]
 
 
 def main() -> int:
-    wrong = library_mismatch() + durations_and_times() + removed_names()
+    wrong = older_libstdcxx() + durations_and_times() + removed_names()
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         cases = [(header, option) for header in HEADERS for option in OTHERWISE]
         wrong += [what for what in pool.map(lambda case: refused(*case), cases) if what]

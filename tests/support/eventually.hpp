@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <source_location>
 #include <sstream>
 #include <stdexcept>
 #include <string>
@@ -16,19 +17,11 @@ namespace coterie::test {
 /// A correct build never reaches this deadline, even on a busy machine.
 inline constexpr std::chrono::seconds patience{60};
 
-/// As a default argument, this is the caller's location. Clang 14 lacks std::source_location.
-struct call_site {
-  const char* file;
-  int line;
-
-  static call_site current(const char* file = __builtin_FILE(), int line = __builtin_LINE()) { return {file, line}; }
-
-  [[noreturn]] void time_out(std::chrono::seconds after, const std::string& problem) const {
-    std::ostringstream text;
-    text << file << ':' << line << ": after " << after.count() << " s, " << problem;
-    throw std::runtime_error(text.str());
-  }
-};
+[[noreturn]] inline void time_out(std::source_location caller, std::chrono::seconds after, const std::string& problem) {
+  std::ostringstream text;
+  text << caller.file_name() << ':' << caller.line() << ": after " << after.count() << " s, " << problem;
+  throw std::runtime_error(text.str());
+}
 
 namespace waiting {
 
@@ -72,12 +65,12 @@ inline bool back_off(std::chrono::steady_clock::time_point began, std::chrono::s
 /// with the caller's location and the last value otherwise. Set `within` only for work that takes minutes.
 template <class Read, class Expected = bool>
 bool eventually(Read read, const Expected& expected = true, std::chrono::seconds within = patience,
-                call_site caller = call_site::current()) {
+                std::source_location caller = std::source_location::current()) {
   for (const auto began = std::chrono::steady_clock::now();;) {
     const auto value = read();
     if (waiting::matches(value, expected)) return true;
     if (!waiting::back_off(began, within))
-      caller.time_out(within, "the last value was '" + waiting::describe(value) + "'");
+      time_out(caller, within, "the last value was '" + waiting::describe(value) + "'");
   }
 }
 

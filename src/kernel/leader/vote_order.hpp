@@ -15,7 +15,6 @@ namespace coterie::engine {
 
 using node_ids = std::vector<node_id>;
 
-// NOLINTBEGIN(modernize-use-nullptr): clang-tidy 14 misreads the generated comparisons.
 
 /// How far a set of voters is from the goals of the placement. Voters that are down count like the others.
 struct misplaced_votes {
@@ -55,7 +54,6 @@ struct vote_rank {
   friend auto operator<=>(const vote_rank&, const vote_rank&) = default;
 };
 
-// NOLINTEND(modernize-use-nullptr)
 
 class vote_order {
  public:

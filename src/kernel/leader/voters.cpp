@@ -25,7 +25,6 @@ struct standby_rank {
   bool is_zone_crowded;  ///< Its zone, of three or more, has at least two votes, and half of them.
   bool is_observer;      ///< The last field never displaces a standby.
   member_rank member;    ///< The others in its zone are the voters and the standbys that are already chosen.
-  // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads the generated comparison.
   friend auto operator<=>(const standby_rank&, const standby_rank&) = default;
 };
 

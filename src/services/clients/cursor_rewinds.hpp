@@ -20,7 +20,6 @@ class cursor_rewinds {
   struct cursor_id {
     machine::instance_id instance;
     std::string journal, consumer;
-    // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 takes the 0 that the compiler compares with for a pointer
     friend auto operator<=>(const cursor_id&, const cursor_id&) = default;
   };
 

@@ -27,7 +27,6 @@ struct client_opened {
 /// Identifies a delivery. A job run has no entry id.
 struct delivery_id {
   std::uint64_t entry = 0, fence = 0;
-  // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 takes the 0 that the compiler compares with for a pointer
   friend auto operator<=>(const delivery_id&, const delivery_id&) = default;
 };
 
@@ -296,8 +295,7 @@ struct edit_instance_cursor {
 
   using response_type = done;
   static constexpr operation traits() {
-    return operation(access_mode::write, prerequisite::log, admitted::normally, "it is an operator's remedy for a lag")
-        .from_level(level_with::edited_cursors);
+    return operation(access_mode::write, prerequisite::log, admitted::normally, "it is an operator's remedy for a lag");
   }
 };
 

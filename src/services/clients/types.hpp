@@ -17,7 +17,6 @@ namespace coterie::machine {
 
 struct instance_id {
   std::string application, name;
-  // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 takes the 0 that the compiler compares with for a pointer
   friend auto operator<=>(const instance_id&, const instance_id&) = default;
 };
 

@@ -137,7 +137,6 @@ struct lane_name {
   entry_place place = entry_place::line;
   std::uint8_t priority = 0;  ///< only of a line
   std::string group{};        ///< only of those behind
-  // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 takes the 0 that the compiler compares with for a pointer
   friend auto operator<=>(const lane_name&, const lane_name&) = default;
 };
 lane_name lane_of(const entry_card&);

@@ -37,10 +37,10 @@ class mailbox {
     changed_.notify_all();
   }
   /// Throws when it does not come.
-  T take(call_site caller = call_site::current()) {
+  T take(std::source_location caller = std::source_location::current()) {
     std::unique_lock lock(mutex_);
     if (!changed_.wait_for(lock, patience, [&] { return !list_.empty(); }))
-      caller.time_out(patience, "the mailbox was empty");
+      time_out(caller, patience, "the mailbox was empty");
     T v = std::move(list_.front());
     list_.pop_front();
     return v;

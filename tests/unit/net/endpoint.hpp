@@ -79,7 +79,7 @@ struct endpoint {
 /// As a loop does it: after each turn what was queued is flushed.
 template <class Expected, class Read>
 bool turn_until_equal(asio::io_context& io, const Expected& expected, Read read,
-                      call_site caller = call_site::current()) {
+                      std::source_location caller = std::source_location::current()) {
   const auto flushed = [&] {
     for (auto* e : endpoint::all) e->net->flush();
     return read();
@@ -88,7 +88,7 @@ bool turn_until_equal(asio::io_context& io, const Expected& expected, Read read,
 }
 
 template <class Condition>
-bool turn_until(asio::io_context& io, Condition holds, call_site caller = call_site::current()) {
+bool turn_until(asio::io_context& io, Condition holds, std::source_location caller = std::source_location::current()) {
   return turn_until_equal(io, true, holds, caller);
 }
 

@@ -13,7 +13,7 @@ using namespace std::chrono_literals;
 
 /// Like eventually(), but runs the loop meanwhile, and reads the value again after each handler.
 template <class Read, class Expected>
-bool run_until(asio::io_context& io, Read read, const Expected& expected, call_site caller) {
+bool run_until(asio::io_context& io, Read read, const Expected& expected, std::source_location caller) {
   const auto run_and_read = [&] {
     for (int handlers = 0;; ++handlers) {
       io.restart();

@@ -239,7 +239,7 @@ struct served {
     return s;
   }
   template <class Read, class Expected>
-  bool until(Read read, const Expected& expected, test::call_site caller = test::call_site::current()) {
+  bool until(Read read, const Expected& expected, std::source_location caller = std::source_location::current()) {
     return run_until(
         io, [&] { return server->flush(), read(); }, expected, caller);
   }

@@ -28,7 +28,7 @@ class said {
     };
   }
   template <class Event>
-  std::vector<Event> wait(std::size_t count, test::call_site caller = test::call_site::current()) {
+  std::vector<Event> wait(std::size_t count, std::source_location caller = std::source_location::current()) {
     std::vector<Event> r;
     const auto collect = [&] {
       const std::scoped_lock lock(mutex_);

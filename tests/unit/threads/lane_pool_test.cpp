@@ -26,7 +26,7 @@ struct hanging_lane : std::enable_shared_from_this<hanging_lane> {
     while (count-- > 0)
       pool.post(this, [self = shared_from_this()] {
         ++self->started;
-        while (!self->releases.try_acquire_for(10ms)) continue;  // libstdc++ 12 can miss a release in acquire().
+        self->releases.acquire();
         ++self->finished;
       });
   }
