@@ -22,10 +22,11 @@ inline constexpr std::size_t spaces = 4;
 
 /// Stored formats (docs/internals/storage.md, Formats): the one that a new directory has, and the newest that this
 /// version reads.
-inline constexpr std::uint64_t first_format = 5, newest_format = 13;
+inline constexpr std::uint64_t first_format = 5, newest_format = 14;
 
 /// Returns the format of a directory whose state has this feature level.
 constexpr std::uint64_t format_at(feature_level level) {
+  if (level >= level_with::format_14) return 14;
   if (level >= level_with::format_13) return 13;
   if (level >= level_with::format_12) return 12;
   if (level >= level_with::format_11) return 11;

@@ -11,10 +11,12 @@ namespace coterie {
 /// Also the protocol version that nodes tell each other (docs/internals/protocol.md, Versions).
 using feature_level = std::uint16_t;
 
-inline constexpr feature_level first_level = 1, newest_level = 10;
+inline constexpr feature_level first_level = 1, newest_level = 11;
 
 /// The level of the previous release, and the lowest at which a cluster serves. Below it, a node only replays the log.
-inline constexpr feature_level base_level = 9;
+inline constexpr feature_level base_level = 10;
+/// The release whose newest level is `base_level`.
+inline constexpr const char* previous_release = "2.0.0";
 
 /// The first level that has each feature. Code compares with these names, never with a number.
 namespace level_with {
@@ -162,14 +164,15 @@ inline constexpr feature_level counted_downtime = 10;
 inline constexpr feature_level failing_duplicates = 10;
 /// The runs of a removed job still block its id, and an operator can abandon a run.
 inline constexpr feature_level lingering_runs = 10;
-/// A node's farewell covers every invalidation that it has accepted.
-inline constexpr feature_level exact_farewells = 10;
 /// A journal remembers the keys that client libraries generate apart from those of the application.
 inline constexpr feature_level separate_automatic_keys = 10;
 /// An operator can remove one cursor of a named instance, or move it past its gap.
 inline constexpr feature_level edited_cursors = 10;
 /// An operator can set the key-value store's quotas.
 inline constexpr feature_level kv_quotas = 10;
+
+/// Data directories have stored format 14.
+inline constexpr feature_level format_14 = 11;
 }  // namespace level_with
 
 }  // namespace coterie

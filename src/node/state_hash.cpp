@@ -32,7 +32,7 @@ void clear_version_differences(machine::record& r) {
   if (auto* queue = get_if<machine::queue_record>(&r)) queue->failure_streak = 0;
   if (auto* job = get_if<machine::job_record>(&r)) {
     job->owner = {};         // Level 4 clears it without saving the job.
-    job->outputs_first = 0;  // Version 1.3.0 does not store it.
+    job->outputs_first = 0;  // Version 1.3.0 did not store it.
     for (auto& run : job->owed)
       if (run.what == machine::outcome::lost) run.not_before = {};  // Version 0.1.0 did not store it.
   }

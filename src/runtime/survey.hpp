@@ -16,8 +16,7 @@ result<bool> await_member(const net::transport_options&, const engine::options&,
 
 /// Returns the addresses of nodes which show that the origin of `copy` is still running, or none. These are more than
 /// half of `old_voters`, or a node with a quorum that dials the copy's founder as its member. The second test covers
-/// the changes since the state was saved, but version 1.3.0 passes only the first. Takes up to 3 s, and fails if the
-/// node's port cannot be opened.
+/// the changes since the state was saved. Takes up to 3 s, and fails if the node's port cannot be opened.
 result<std::vector<address>> find_origin(const net::transport_options&, const engine::options&,
                                          const swim::genesis_record& copy, std::vector<address> old_voters);
 

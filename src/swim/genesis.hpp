@@ -107,9 +107,9 @@ struct hello {
   bool asks = false;       ///< the sender looks for another one, to give this one up
 
   std::uint32_t expect = 0;  ///< The sender's genesis_options::expect.
-  /// The member that the sender's cluster has at the address that it dialled. Version 1.3.0 names none.
+  /// The member that the sender's cluster has at the address that it dialled.
   std::optional<seed_slot> callee{};
-  bool has_quorum = false;  ///< The sender is in contact with a quorum. Version 1.3.0 never says so.
+  bool has_quorum = false;  ///< The sender is in contact with a quorum.
 };
 struct genesis_prepare {
   ballot b;

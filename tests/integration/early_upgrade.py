@@ -3,14 +3,13 @@
 
 import os
 import pathlib
-from collections.abc import Callable
 
 import nodes
 from nodes import TIMEOUT, check, cluster, eventually, finish, same, workspace
-from released import COMMITS, released
+from released import COMMITS, LEVELS, OLDER_VERSION, VERSION, released
 
 NEW = nodes.COTERIE
-LEVEL_OF_1_2, BASE_LEVEL = 8, 9
+OLD_LEVEL, BASE_LEVEL = LEVELS[OLDER_VERSION], LEVELS[VERSION]
 
 
 def start(c: cluster, names: str, program: str) -> None:
@@ -33,7 +32,7 @@ def level(c: cluster, name: str) -> int:
 
 def found(c: cluster, names: str, old: str) -> None:
     restart(c, names, old)
-    eventually(lambda: all(level(c, n) == LEVEL_OF_1_2 for n in names))
+    eventually(lambda: all(level(c, n) == OLD_LEVEL for n in names))
     c.must("a", "kv", "put", "k", "kept")
 
 
@@ -45,12 +44,13 @@ def upgrade_too_early(c: cluster, name: str, obstacle: str) -> None:
     c.program = previous
     status = c.nodes[name].wait(TIMEOUT)
     said = (c.folder / f"{name}.log").read_text().splitlines()[-1]
-    check(f"{name} exits, because {obstacle}", status != 0 and "upgraded too early" in said and obstacle in said, said)
+    wanted = ["upgraded too early", f"has not reached feature level {BASE_LEVEL} (", obstacle, f"run version {VERSION} until"]
+    check(f"{name} exits, because {obstacle}", status != 0 and all(text in said for text in wanted), said)
 
 
 def check_old_program_resumes(c: cluster, name: str, program: str) -> None:
     restart(c, name, program)
-    same(f"the old program resumes on {name}", (c.must(name, "kv", "get", "k").strip(), level(c, name)), ("kept", LEVEL_OF_1_2))
+    same(f"the old program resumes on {name}", (c.must(name, "kv", "get", "k").strip(), level(c, name)), ("kept", OLD_LEVEL))
 
 
 def check_upgraded(c: cluster, name: str, wanted: int) -> None:
@@ -63,12 +63,12 @@ def pair(c: cluster, old: str, previous: str) -> None:
     voter = c.leader()
     standby = "ab".replace(voter, "")
     term = c.json(voter, "status")["term"]
-    upgrade_too_early(c, standby, f"{voter} runs version 1.2.0")
-    upgrade_too_early(c, "n", f"{voter} runs version 1.2.0")
+    upgrade_too_early(c, standby, f"{voter} runs version {OLDER_VERSION}")
+    upgrade_too_early(c, "n", f"{voter} runs version {OLDER_VERSION}")
     c.must(voter, "kv", "put", "meanwhile", "1")
     same("the voter has led throughout", c.json(voter, "status")["term"], term)
     check_old_program_resumes(c, standby, old)
-    upgrade_too_early(c, voter, f"{standby} runs version 1.2.0")
+    upgrade_too_early(c, voter, f"{standby} runs version {OLDER_VERSION}")
     check_old_program_resumes(c, voter, old)
     restart(c, "ab", NEW)
     check_upgraded(c, "a", c.json("a", "status")["level_supported"])
@@ -101,17 +101,16 @@ def removed_member(c: cluster, old: str, previous: str) -> None:
         c.stop(n)
     start(c, "d", old)
     start(c, "a", NEW)
-    eventually(lambda: "version 1.2.0)" in (c.folder / "a.log").read_text().split("is starting")[-1])
+    eventually(lambda: f"version {OLDER_VERSION})" in (c.folder / "a.log").read_text().split("is starting")[-1])
     restart(c, "bc", NEW)
     same("a removed old member does not delay the rise", c.must("a", "kv", "get", "k").strip(), "kept")
 
 
-def stored_hold(c: cluster, old: str, previous: str) -> None:
-    found(c, "abc", old)
-    # Reading a journal stores the state. Otherwise, an older release would restart with a hold at level 1, and be refused.
-    c.must("a", "journal", "append", "j", "t", "m")
-    c.must("a", "journal", "peek", "j")
-    c.must("a", "cluster", "level", "hold")
+def give_hold_setting(c: cluster, holder: str) -> None:
+    c.environment = lambda name: os.environ | ({"COTERIE_NODE_HOLD_LEVEL": "true"} if name == holder else {})
+
+
+def check_hold_of_a(c: cluster, previous: str) -> None:
     for n in "abc":
         restart(c, n, previous)
     for n in "ba":
@@ -123,12 +122,35 @@ def stored_hold(c: cluster, old: str, previous: str) -> None:
     same("the hold still allows a rollback to the previous release", level(c, "b"), BASE_LEVEL)
 
 
+def stored_hold(c: cluster, old: str, previous: str) -> None:
+    found(c, "abc", old)
+    c.must("a", "cluster", "level", "hold")
+    check_hold_of_a(c, previous)
+
+
+def hold_by_setting(c: cluster, old: str, previous: str) -> None:
+    found(c, "abc", old)
+    give_hold_setting(c, "a")
+    check_hold_of_a(c, previous)
+
+
+def pair_held_by_setting(c: cluster, old: str, previous: str) -> None:
+    """The upgraded node leads, and its partner's hello does not show the hold."""
+    found(c, "ab", old)
+    voter = c.leader()
+    standby = "ab".replace(voter, "")
+    give_hold_setting(c, standby)
+    for n in standby + voter:
+        restart(c, n, previous)
+    upgrade_too_early(c, voter, f"{standby} holds the feature level")
+    check_old_program_resumes(c, voter, previous)
+
+
 def main() -> None:
     with workspace(prefix="coterie-early-upgrade-") as folder:
-        old, previous = (released(folder, "coterie", only=COMMITS[version]).popitem()[1] for version in ["1.2.0", "1.3.0"])
+        old, previous = (released(folder, "coterie", only=COMMITS[version]).popitem()[1] for version in [OLDER_VERSION, VERSION])
         os.environ.pop("LD_LIBRARY_PATH", None)  # Each program has its own library.
-        cases: list[tuple[Callable[[cluster, str, str], None], str]] = [(pair, "ab"), (dead_member, "abc"), (removed_member, "abc"),
-                                                                        (stored_hold, "abc")]
+        cases = [(pair, "ab"), (dead_member, "abc"), (removed_member, "abc"), (stored_hold, "abc"), (hold_by_setting, "abc"), (pair_held_by_setting, "ab")]
         for case, names in cases:
             home = pathlib.Path(folder) / case.__name__
             home.mkdir()

@@ -14,6 +14,7 @@ import subprocess
 from managed_apps import Application, Machines, cli, install, must, next_node, node_pid, released_program, run_parts, single, told
 from nodes import CLI_TIMEOUT, COTERIE, TIMEOUT, TIMING, alive, check, eventually, never, same
 from ports import free_ports
+from released import LEVELS, OLDER_VERSION, VERSION
 
 
 def release_of(data):
@@ -197,30 +198,30 @@ def run_cli(program: str, data: pathlib.Path, *words: str) -> subprocess.Complet
     return subprocess.run([program, "--node", data, "--timeout", CLI_TIMEOUT, *words], capture_output=True, text=True, timeout=TIMEOUT)
 
 
-def from_1_3(folder: pathlib.Path) -> None:
-    if not (program := released_program(folder, "1.3.0")):
+def from_previous_release(folder: pathlib.Path) -> None:
+    if not (program := released_program(folder, VERSION)):
         return
     machines = Machines(folder)
     old = machines.start(command=[program])
     must(folder / "a", "kv", "put", "k", "v")
     pids = {name: node_pid(folder / name) for name in "abc"}
     new = machines.start()
-    same("new processes share the nodes of 1.3.0", {name: process.ready()["pid"] for name, process in new.items()}, pids)
+    same(f"new processes share the nodes of {VERSION}", {name: process.ready()["pid"] for name, process in new.items()}, pids)
     check("which wait for their processes", warns(folder / "a", "a, b, c are outdated, and wait for the processes"))
     for process in old.values():
         process.close()
     check("and are updated once those have gone", all(next_node(folder / name, pid) for name, pid in pids.items())
-          and eventually(lambda: "1.3.0" not in versions_in(folder / "a")))
-    same("the update from 1.3.0 keeps the data", eventually(lambda: cli(folder / "a", "kv", "get", "k")), "v")
+          and eventually(lambda: VERSION not in versions_in(folder / "a")))
+    same(f"the update from {VERSION} keeps the data", eventually(lambda: cli(folder / "a", "kv", "get", "k")), "v")
     eventually(lambda: (s := told(folder / "a", "status"))["level"] == s["level_supported"])
     pid = node_pid(folder / "a")
     back = machines.application("a", command=[program])
-    same("a process of 1.3.0 shares a new node", back.outcome().get("pid"), pid)
+    same(f"a process of {VERSION} shares a new node", back.outcome().get("pid"), pid)
     check("and leaves it alone", eventually(lambda: back.logged("does not support the cluster")) and node_pid(folder / "a") == pid, back.lines)
 
 
-def cluster_of_1_2(folder: pathlib.Path) -> None:
-    if not ((oldest := released_program(folder, "1.2.0")) and (previous := released_program(folder, "1.3.0"))):
+def older_cluster(folder: pathlib.Path) -> None:
+    if not ((oldest := released_program(folder, OLDER_VERSION)) and (previous := released_program(folder, VERSION))):
         return
     machines = Machines(folder)
     old = machines.start(command=[oldest])
@@ -228,42 +229,41 @@ def cluster_of_1_2(folder: pathlib.Path) -> None:
     def is_refused(what: str, cause: str) -> None:
         pid = node_pid(folder / "a")
         message = machines.application("a").outcome().get("message", "")
-        check(f"a deploy is refused beside {what}", cause in message and "first deploy 1.3.0" in message, message)
+        check(f"a deploy is refused beside {what}", cause in message and f"first deploy {VERSION}" in message, message)
         check("and the old node keeps serving", eventually(lambda: run_cli(oldest, folder / "a", "kv", "put", "k", "v").returncode == 0)
               and node_pid(folder / "a") == pid)
 
-    def deploy_1_3(name: str) -> None:
+    def deploy_previous(name: str) -> None:
         pid = node_pid(folder / name)
         machines.application(name, command=[previous]).ready()
         old[name].close()
         next_node(folder / name, pid)
 
-    eventually(lambda: all(told(folder / name, "status")["level"] == 8 for name in "abc"))
-    for line in ("journal append j t m", "journal peek j", "cluster level hold"):  # The read stores the level to hold.
-        run_cli(oldest, folder / "c", *line.split()).check_returncode()
-    is_refused("a node of 1.2.0", "a runs version 1.2.0")
-    deploy_1_3("a")
-    is_refused("members of 1.2.0", "keeps the cluster at level 8")
-    deploy_1_3("b")
-    deploy_1_3("c")
+    eventually(lambda: all(told(folder / name, "status")["level"] == LEVELS[OLDER_VERSION] for name in "abc"))
+    run_cli(oldest, folder / "c", "cluster", "level", "hold").check_returncode()
+    is_refused(f"a node of {OLDER_VERSION}", f"a runs version {OLDER_VERSION}")
+    deploy_previous("a")
+    is_refused(f"members of {OLDER_VERSION}", f"keeps the cluster at level {LEVELS[OLDER_VERSION]}")
+    deploy_previous("b")
+    deploy_previous("c")
     eventually(lambda: told(folder / "a", "status")["level_waits_for"] == ["c"])
-    is_refused("a hold", "a hold on c keeps the cluster at level 8")
+    is_refused("a hold", f"a hold on c keeps the cluster at level {LEVELS[OLDER_VERSION]}")
     must(folder / "c", "cluster", "level", "release")
-    eventually(lambda: told(folder / "a", "status")["level"] == 9)
-    same("the deploy is admitted at level 9", machines.application("a").outcome()["type"], "ready")
+    eventually(lambda: told(folder / "a", "status")["level"] == LEVELS[VERSION])
+    same("the deploy is admitted at the base level", machines.application("a").outcome()["type"], "ready")
 
 
-def only_member_of_1_2(folder: pathlib.Path) -> None:
-    if not (program := released_program(folder, "1.2.0")):
+def only_member_of_older_cluster(folder: pathlib.Path) -> None:
+    if not (program := released_program(folder, OLDER_VERSION)):
         return
     data = folder / "data"
     old = Application(single(data, name="a"), command=[program])
     pid = old.ready()["pid"]
     run_cli(program, data, "kv", "put", "k", "v").check_returncode()
-    same("status still works for the upgrade's scripts", told(data, "status").get("version"), "1.2.0")
+    same("status still works for the upgrade's scripts", told(data, "status").get("version"), OLDER_VERSION)
     same("a cluster's only member admits a deploy", Application(single(data, name="a")).outcome().get("pid"), pid)
     old.close()
-    check("and updates itself from 1.2.0", next_node(data, pid) and "1.2.0" not in versions_in(data))
+    check(f"and updates itself from {OLDER_VERSION}", next_node(data, pid) and OLDER_VERSION not in versions_in(data))
     same("with its data", cli(data, "kv", "get", "k"), "v")
 
 
@@ -278,5 +278,5 @@ if __name__ == "__main__":
     if TIMING:  # After a crash, the processes that want the current node have a head start of only a second.
         run_parts(overlapping)
     else:
-        run_parts(broken_releases, changing_keys, edited_file, late_failures, rolling, missing_voters, from_1_3, cluster_of_1_2, only_member_of_1_2,
-                  reinstalled)
+        run_parts(broken_releases, changing_keys, edited_file, late_failures, rolling, missing_voters, from_previous_release, older_cluster,
+                  only_member_of_older_cluster, reinstalled)

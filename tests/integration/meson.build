@@ -106,8 +106,6 @@ if scripts.length() > 0 and is_variable('coterie_command')
     env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 300, priority: 1)
   test('integration_early_upgrade', files('early_upgrade.py'), suite: 'integration',
     env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 300, priority: 1)
-  test('integration_older_departures', files('older_departures.py'), suite: 'integration',
-    env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 300)
   foreach script : ['churn.py', 'route_memory.py']
     test('long_' + fs.stem(script), files(script), suite: 'long', env: {'COTERIE': coterie_command.full_path()},
       depends: coterie_command, is_parallel: false, timeout: 1800)

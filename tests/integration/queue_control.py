@@ -16,6 +16,7 @@ from background import background
 from managed_apps import released_program
 from nodes import COTERIE, TIMEOUT, check, cluster, eventually, finish, same, workspace
 from ports import free_ports
+from released import VERSION
 
 TRACE = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 
@@ -312,7 +313,7 @@ def limits_and_backoff(n: Node) -> None:
 def absolute_times(n: Node) -> None:
     future = "2100-01-01T00:00:00.000Z"
     n.api.must("POST", "queues/timed", b"m", not_before=future)
-    n.api.must("POST", "queues/timed", {"entries": [{"message": "m", "not_before": future}]}, batch="true")
+    n.api.must("POST", "queue-batches/timed", {"entries": [{"message": "m", "not_before": future}]})
     n.api.must("POST", "transactions", {"then": [], "enqueue": [{"queue": "timed", "message": "m", "not_before": future}]})
     n.add(f"timed t m --not-before {future}")
     same("each interface schedules an entry", [due[:19] for due in n.entries("timed --state delayed", "due")], [future[:19]] * 4)
@@ -376,7 +377,7 @@ def main() -> None:
             for part in (controls, dead_letters, failure_notices, filters, bulk, concurrent_retries, mistakes, results, stopping,
                          transactions, duplicate_transactions, limits_and_backoff, absolute_times, resends, permissions):
                 part(new)
-            if old := released_program(pathlib.Path(folder), "1.3.0"):
+            if old := released_program(pathlib.Path(folder), VERSION):
                 mixed_versions(old_node, old, COTERIE)
                 mixed_versions(old_cli, COTERIE, old)
         finally:

@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -13,11 +14,14 @@ GIT = ["git", f"--git-dir={ROOT / '.git'}"]  # A source tarball may be unpacked 
 # The commits of the releases that tests run, oldest first. This version works beside the last one. The one before it only shows
 # how a node treats a cluster that is too old.
 COMMITS = dict(line.split() for line in (ROOT / "tests/released/versions.txt").read_text().splitlines())
-VERSION, COMMIT = list(COMMITS.items())[-1]
+OLDER_VERSION, VERSION = list(COMMITS)[-2:]
+COMMIT = COMMITS[VERSION]
+# The feature level of each release.
+LEVELS = {version: int(level) for version, level in re.findall(r"^release (\S+) (\d+)$", (ROOT / "src/wire/schemas/released.txt").read_text(), re.M)}
 
 
 def version_of(command: str) -> list[int]:
-    """Returns the version of a CLI, e.g. [1, 3, 0]."""
+    """Returns the version of a CLI, e.g. [2, 0, 0]."""
     return [int(part) for part in subprocess.check_output([command, "--version"], text=True).split()[1].split(".")]
 
 

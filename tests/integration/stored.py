@@ -12,8 +12,9 @@ from collections.abc import Iterator
 from archives import STORED, unpack
 from facts import same, still_hold
 from nodes import check, cluster, eventually, finish, workspace
+from released import LEVELS, VERSION
 
-LOWEST_SERVING_LEVEL = 9
+LOWEST_SERVING_LEVEL = LEVELS[VERSION]
 
 
 def without(record, *keys):

@@ -10,7 +10,7 @@ from typing import Any
 import nodes
 from load import load
 from nodes import TIMEOUT, check, cluster, eventually, finish, same, workspace
-from released import COMMITS, released, version_of
+from released import COMMIT, released, version_of
 
 NEW = nodes.COTERIE
 LISTINGS = ["status", "members", "job list"]
@@ -106,7 +106,7 @@ def upgrade_leader_last(c: cluster, work: load) -> None:
 
 
 def roll_back_one_machine(home: pathlib.Path, old: str) -> None:
-    """The variable holds the level from the first moment, and the released version ignores it."""
+    """The variable holds the level from the first moment."""
     c = cluster(home, "a", program=old)
     c.environment = lambda name: os.environ | {"COTERIE_NODE_HOLD_LEVEL": "true"}
     try:
@@ -174,7 +174,7 @@ def found_together(home: pathlib.Path, old: str, released_node: str) -> None:
 
 def main() -> None:
     with workspace(prefix="coterie-upgrade-") as folder:
-        old, = released(folder, "coterie", only=COMMITS["1.3.0"]).values()
+        old, = released(folder, "coterie", only=COMMIT).values()
         os.environ.pop("LD_LIBRARY_PATH", None)  # Each program has its own library.
         homes = {name: pathlib.Path(folder) / f"nodes-{name}" for name in ["rolling", "single", "a", "b"]}
         for home in homes.values():

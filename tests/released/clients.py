@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""During a rolling upgrade, a client of the previous release gets its old result, the new one or an error, and loses nothing."""
+"""During a rolling upgrade, a client of the previous release gets the same results from every node, and loses nothing."""
 
 import datetime
 import importlib
@@ -14,7 +14,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "integratio
 from nodes import COTERIE, TIMEOUT, check, cluster, eventually, finish, same, workspace  # noqa: E402
 from released import COMMIT, export, released  # noqa: E402
 
-LISTED = [f"listed/{i:04}" for i in range(1_100)]  # This is more than one page in both versions.
+LISTED = [f"listed/{i:04}" for i in range(1_100)]  # This is more than one page.
 
 
 def run_new_cli(c: cluster, name: str, *words: str) -> subprocess.CompletedProcess[str]:
@@ -61,18 +61,23 @@ class application:
         same(f"{visit}: a long list is complete", [entry["key"] for entry in listed], LISTED)
 
     def repeat_transaction(self, client: Any, visit: str) -> None:
-        steps = self.library.Add(f"credit/{visit}", 1), self.library.Enqueue("mail", self.library.NewTask(visit, idempotency_key=visit))
-        first, second = client.values.transact(*steps), client.values.transact(*steps)
-        same(f"{visit}: a used idempotency key skips only its entry", (second.enqueued, second.result), (first.enqueued, 2))
+        def transact(skips: bool) -> Any:
+            entry = self.library.Enqueue("mail", self.library.NewTask(visit, idempotency_key=visit), skip_if_duplicate=skips)
+            try:
+                return client.values.transact(self.library.Add(f"credit/{visit}", 1), entry)
+            except self.library.Exists:
+                return None
+
+        first, failing, skipping = transact(False), transact(False), transact(True)
+        same(f"{visit}: a used idempotency key fails the transaction", failing, None)
+        same(f"{visit}: or skips only its entry, on request", (skipping.enqueued, skipping.result), (first.enqueued, 2))
 
     def schedule_without_runner(self, client: Any, visit: str) -> None:
-        """Only level 10 can store that a catch_up of one hour is explicit."""
         now = datetime.datetime.now(datetime.timezone.utc)
         changes = [client.jobs.put(visit, runner="late", at=now, catch_up=3600).changed for _ in range(2)]
         same(f"{visit}: an unchanged definition changes nothing", changes, [True, False])
 
     def replace_running_job(self, client: Any, visit: str) -> None:
-        """Below level 10, the new job starts beside the run of the removed one. From then on, it waits for that run."""
         job = f"replaced-{visit}"
         with client.jobs.runner(job) as runner:
             client.jobs.put(job, runner=job, at=datetime.datetime.now(datetime.timezone.utc))
@@ -100,19 +105,18 @@ class application:
             same("each transaction has its entry", client.queue("mail").info().length, len(self.visits))
             for prefix, text in ("credit/", "2"), ("expiring/", "1"):
                 same(f"the keys in {prefix} remain", {v.key: v.text for v in client.values.items(prefix)}, {prefix + v: text for v in self.visits})
-            # On a slow machine, a released leader gives up a job after a minute, which is the old result.
-            waiting = [v for v in self.visits if [run.outcome for run in client.jobs.history(v)] != ["unavailable"]]
             started = []
             with client.jobs.runner("late") as runner:
-                for _ in waiting:
+                for _ in self.visits:
                     with runner.take(TIMEOUT) as run:
                         started.append(run.job)
-            same("each job that has waited for its runner runs once", sorted(started), sorted(waiting))
+            same("each job that has waited for its runner runs once", sorted(started), sorted(self.visits))
 
 
-def check_abandon_is_refused(c: cluster, name: str, reason: str) -> None:
-    refused = run_new_cli(c, name, "job", "cancel", "--abandon", "old-leader-a")
-    check(f"{name} refuses to abandon a run, and says why", refused.returncode != 0 and reason in refused.stderr, refused.stderr)
+def check_new_cli(c: cluster, name: str) -> None:
+    for line in ("job cancel --abandon old-leader-a", "cluster quotas", "journal consumers j"):
+        done = run_new_cli(c, name, *line.split())
+        check(f"the released node serves the new CLI's {line}", done.returncode == 0, done.stderr)
 
 
 def check_replicas(c: cluster, when: str) -> None:
@@ -135,8 +139,7 @@ def roll(c: cluster, app: application, old: str) -> None:
         lead(c, leader)
         for name in "ab":
             app.visit(stage, name)
-    check_abandon_is_refused(c, "a", "has no --abandon")
-    check_abandon_is_refused(c, "b", "upgrade")
+    check_new_cli(c, "a")
     for name in "ca":
         upgrade(c, name)
     check_replicas(c, "after the two versions have applied the same entries")

@@ -227,7 +227,12 @@ void job_checker::agreed(const committed_log::item& item) {
               fired(x.run, item);
             },
             [&](const machine::run_finished& x) { x.run.fence ? finished(x.run, over) : fired(x.run, item); },
-            [&](const machine::job_changed& x) { x.removed ? removed(x.id) : changed(x.id, item.index, stamp); },
+            [&](const machine::job_changed& x) {
+              if (x.removed)
+                accounts_.erase(x.id);
+              else
+                changed(x.id, item.index, stamp);
+            },
             [&](const machine::job_retimed& x) { retimed(x.job, stamp); },
             [](const auto&) {},
         });
@@ -249,12 +254,6 @@ void job_checker::waits(const machine::job_run_record& r) {
   accounted(a->second, r, log_.state().globals().last_stamp);
   a->second.lost.emplace(owed_key_of(r, 0), true);
   if (!waits_for_end(a->second.config)) fail(r.job, r.scheduled, "waits, and its job does not want that");
-}
-
-void job_checker::removed(const std::string& id) {
-  const auto gone = accounts_.extract(id);
-  if (gone && log_.state().globals().level < level_with::lingering_runs)
-    released_.insert(gone.mapped().running.begin(), gone.mapped().running.end());
 }
 
 // A replaced job owes nothing of its old schedule any more (docs/services/jobs.md, "Replacing").
@@ -385,8 +384,7 @@ void job_checker::judge_record(const account& a, const machine::job_run_record& 
   if (is_paused(r) || r.by_hand || r.message == "cancelled" || r.message == "a newer time took its place") return;
   if (r.what == machine::outcome::skipped && is_out_of_room(a, r.job, item)) return;
   const bool overlaps = a.config.on_overlap == machine::overlap_policy::skip && !a.running.empty();
-  const bool is_old_overlap = overlaps && log_.state().globals().level < level_with::late_jobs;
-  if (r.version == a.version && is_never_dropped(a.config) && !is_old_overlap)
+  if (r.version == a.version && is_never_dropped(a.config))
     return fail(r.job, r.scheduled, fmt::format("is a one-time job, and is dropped: {}", r.message));
   const bool missed = r.scheduled < stamp - tolerance;
   if (r.what == machine::outcome::unavailable) {
@@ -456,8 +454,7 @@ void job_checker::finished(const machine::job_run_record& r, const std::set<sess
   if (r.what == machine::outcome::aborted && !began && !r.cancelled)
     fail(r.job, r.scheduled, "is aborted, and never began");
   const bool wanted = given_back || (r.what == machine::outcome::lost && a.config.rerun_if_lost);
-  const bool has_attempts = r.attempt < most_attempts || (given_back && is_never_dropped(a.config) &&
-                                                          log_.state().globals().level >= level_with::late_jobs);
+  const bool has_attempts = r.attempt < most_attempts || (given_back && is_never_dropped(a.config));
   if (r.by_hand || r.cancelled || !has_attempts || !may_owe(r, a)) return;
   if (wanted) a.lost.emplace(owed_key_of(r, r.attempt), given_back);
   const bool newer_waits =

@@ -93,7 +93,6 @@ class job_checker {
   bool is_out_of_room(const account&, const std::string& job, const committed_log::item&) const;
   void judge_claim(const account&, const machine::job_run_record&, const committed_log::item&);
   void finished(const machine::job_run_record&, const std::set<session_epoch>& over);
-  void removed(const std::string& id);
   void drop_refused(const std::string& job, account&) const;
   static std::chrono::milliseconds delay(const std::string& job, const account&);
   bool holds(const execution&) const;
@@ -116,7 +115,7 @@ class job_checker {
   std::set<std::uint64_t> client_starts_;         // fencing tokens
   std::map<std::uint64_t, execution> executing_;  // by fence
   std::uint64_t released_before_ = 0;             // a fencing token
-  std::set<std::uint64_t> released_;  // runs that may overlap with later ones, because an operator or level 9 says so
+  std::set<std::uint64_t> released_;              // runs that may overlap with later ones, because an operator says so
   std::map<std::uint64_t, virtual_time> ahead_;  // runs that were claimed ahead: not to begin before, by fence
   std::map<std::string, account, std::less<>> accounts_;
   std::map<session_epoch, process> sessions_;

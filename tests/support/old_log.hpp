@@ -1,4 +1,4 @@
-// Builds the data directories that a release before 1.3.0 would have left, for the unit tests and the simulator.
+// Builds the data directories that a release below `base_level` would have left, for the unit tests and the simulator.
 #pragma once
 
 #include <cstddef>

@@ -57,7 +57,7 @@ bool publish_votes(const health_table& table, bool only_if_fewer, kernel& k) {
   const auto spare = tolerance_of(table, keeps_up).spare_voters;
   const auto earlier = spare_voters_reported_by(table.self, k.members);
   if (only_if_fewer && earlier && spare >= *earlier) return false;
-  k.members.update_user(votes_key, fmt::format("{} ", spare), k.ctx.now);  // Version 1.3.0 requires the space.
+  k.members.update_user(votes_key, fmt::to_string(spare), k.ctx.now);
   publish_finding("address_unreachable", unreachable, k.members, k.ctx.now);
   return earlier != spare;
 }

@@ -98,9 +98,11 @@ void levels::hold(call_id id, bool hold) {
   ctx_.reply(id, wire::done{});
 }
 
-// A leader of 1.3.0 raises the level by what gossip says, and must not override an old hold during a rolling upgrade.
+// A leader of the previous release raises the level by what gossip says, and must not override an old hold during a
+// rolling upgrade. That release may also have run with the setting.
 void levels::announce() {
-  const auto level = is_hold_inherited_ ? replica_->machine().globals().level : offered();
+  const bool is_old_hold = is_hold_inherited_ || (is_held_by_setting_ && !is_founding_);
+  const auto level = is_old_hold ? replica_->machine().globals().level : offered();
   if (level != members_.self().protocol_max) members_.set_protocol(level, ctx_.now);
 }
 

@@ -1,7 +1,9 @@
 #include "kernel/members/upgrade_guard.hpp"
 
 #include <algorithm>
+#include <charconv>
 #include <string_view>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -15,16 +17,26 @@ namespace {
 constexpr duration exit_delay = 3s;
 constexpr std::size_t max_old_members = 64;
 
-/// Such a version keeps serving below `base_level`, and never forces the rise.
-bool is_older_release(std::string_view version) { return version.starts_with("0.") || version.starts_with("1."); }
-bool is_previous_release(std::string_view version) { return version.starts_with("1.3."); }
+/// Returns the major and the minor number of a version, which determine its feature level.
+std::pair<unsigned, unsigned> series_of(std::string_view version) {
+  std::pair<unsigned, unsigned> series;
+  const auto* const end = version.data() + version.size();
+  const auto* const dot = std::from_chars(version.data(), end, series.first).ptr;
+  if (dot != end) std::from_chars(dot + 1, end, series.second);
+  return series;
+}
 
-std::string describe_hold(std::string_view name) { return fmt::format("{} holds the feature level", name); }
+/// Such a version keeps serving below `base_level`, and never forces the rise.
+bool is_older_release(std::string_view version) { return series_of(version) <= series_of(previous_release); }
+
+/// Says why a node states less than `base_level`.
+std::string describe_obstacle(std::string_view name, std::string_view version) {
+  return series_of(version) < series_of(previous_release) ? fmt::format("{} runs version {}", name, version)
+                                                          : fmt::format("{} holds the feature level", name);
+}
 }  // namespace
 
-std::string obstacle_in(const swim::hello& h) {
-  return is_previous_release(h.version) ? describe_hold(h.name) : fmt::format("{} runs version {}", h.name, h.version);
-}
+std::string obstacle_in(const swim::hello& h) { return describe_obstacle(h.name, h.version); }
 
 void upgrade_guard::on_old_member(const swim::hello& h) {
   if (old_members_.size() < max_old_members || old_members_.contains(h.id)) old_members_[h.id] = obstacle_in(h);
@@ -55,11 +67,12 @@ std::vector<std::string> upgrade_guard::obstacles() const {
   for (const auto& [id, description] : old_members_) found.push_back(description);
   if (!runs_beside_older_member()) return found;
   for (const auto& [id, m] : all_.replica->machine().members()) {
-    if (m.removed || m.level >= base_level || old_members_.contains(id)) continue;
-    const auto* running = all_.members.lives(id) ? &all_.members.find(id)->info : nullptr;
-    if (running != nullptr && !is_older_release(running->version)) {
-      if (running->protocol_max < base_level) found.push_back(describe_hold(m.name));
-    } else if (!has_greeted(id)) {
+    if (m.removed || old_members_.contains(id)) continue;
+    if (all_.members.lives(id)) {
+      // The setting hold-level shows only in a member's gossip, and not in its hello.
+      const auto& running = all_.members.find(id)->info;
+      if (running.protocol_max < base_level) found.push_back(describe_obstacle(m.name, running.version));
+    } else if (m.level < base_level) {
       found.push_back(fmt::format("{} is unreachable and not known to support that level", m.name));
     }
   }
@@ -93,8 +106,8 @@ void upgrade_guard::chore() {
   if (!has_old_majority() && now - std::max(blocked_since_, ctx_.resumed) < exit_delay) return;
   ctx_.halt(node_end::failed,
             fmt::format("this node was upgraded too early, because its cluster has not reached feature level {} ({}): "
-                        "run version 1.3.0 until it has, or stop all nodes and upgrade them together",
-                        base_level, wire::some_names(found)));
+                        "run version {} until it has, or stop all nodes and upgrade them together",
+                        base_level, wire::some_names(found), previous_release));
 }
 
 }  // namespace coterie::engine

@@ -193,7 +193,7 @@ struct Peer {
     servicesReport :group {
       cursors @77 :List(JournalCursor);
       caches @78 :List(CacheInfo);
-      consumers @118 :List(JournalCursor);  # Version 1.3.0 would take them for default cursors in the first list.
+      consumers @118 :List(JournalCursor);  # The named consumers. `cursors` has only the default ones.
     }
     raftMessages @74 :List(GroupMessage);  # not used
     componentsQuestion @79 :Void;  # of a node whose gossip has another digest of its plugins

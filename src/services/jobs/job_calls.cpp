@@ -60,7 +60,6 @@ void job_calls::tell_places() {
   const auto* here = replica_ && session_.epoch() ? replica_->machine().session(session_.epoch()) : nullptr;
   if (here == nullptr || telling_places_) return;
   machine::set_places now{places_, {}, static_cast<std::uint32_t>(orphans_.size())};
-  for (const auto& [fence, r] : running_) now.hung += r.is_removed && !r.by.apart;
   for (const auto& [name, r] : runners_)
     if (r.apart) now.apart.push_back(name);
   places_are_news_ = false;
@@ -94,7 +93,6 @@ void job_calls::end_runner(const cancel_call& c) {
       continue;
     }
     const auto& [fence, r] = *it;
-    if (r.is_removed) places_are_news_ = true;
     const auto took = std::max(ctx_.now.wall - r.began, std::chrono::milliseconds(0));
     tell(machine::finish_run{r.job, fence, machine::outcome::aborted, "the runner went away", r.began, took, {}, true});
     it = running_.erase(it);
@@ -167,12 +165,6 @@ void job_calls::on_finished(const machine::run_finished& f) {
   if (f.run.session == session_.epoch()) seen_.erase(f.run.fence);
 }
 
-void job_calls::on_removed(const std::string& job) {
-  for (auto& [fence, r] : running_)
-    if (r.job == job && jobs_in(replica_->machine()).find_run(job, fence) == nullptr)
-      r.is_removed = places_are_news_ = true;
-}
-
 void job_calls::on_lapsed(session_epoch old) {
   pending_.clear();
   announced_.clear();
@@ -213,7 +205,6 @@ void job_calls::finish(call_id id, const wire::finish_job& f) {
             f.run.fence, f.run.id));
   if (end.what == machine::outcome::unavailable) seen_[end.fence] = false;
   end.cut_off = end.cut_off || it->second.told_to_stop;
-  if (it->second.is_removed) places_are_news_ = true;
   const bool bounded = it->second.by.bounded;
   running_.erase(it);
   if (const auto t = outbox_.submit(this, end, never)) {

@@ -32,7 +32,6 @@ class job_calls final : public proposer {
   void on_claimed(const machine::run_claimed&);
   void on_cancelled(const machine::run_cancelled&);
   void on_finished(const machine::run_finished&);
-  void on_removed(const std::string& job);
   void on_session();  ///< a new epoch is open: tell it which runners are here
   void on_renewed() { start_pending(); }
   void tick() { start_pending(); }
@@ -71,7 +70,6 @@ class job_calls final : public proposer {
     runner by;
     wall_time began;
     bool told_to_stop = false;  // not by a person: it may be the cluster's again
-    bool is_removed = false;    // Its job was removed below level 10, so the leader no longer counts it.
     bool is_abandoned = false;
   };
   void start_pending();

@@ -25,24 +25,14 @@ result<void> job_intake::spell_zone(calendar::schedule& when, bool& for_good) co
 }
 
 void job_intake::add(const admitted_call& c, machine::schedule_job command, write_plan plan) {
+  command.no_rerun = command.no_rerun && is_immediate(command.config);  // No other job needs it.
   const auto job = std::make_shared<machine::schedule_job>(std::move(command));
   waiting_.pass(
       c, [this, job](bool& for_good) { return spell_zone(job->config.when, for_good); },
       [this, call = c, job, plan = std::move(plan)](duration left) mutable {
         call.timeout = left;
-        submit(call, std::move(*job), std::move(plan));
+        k_.submit(call, std::move(*job), std::move(plan));
       });
-}
-
-// Only an immediate job needs `no_rerun`. Until the cluster has that feature, an existing job is kept instead.
-void job_intake::submit(const admitted_call& c, machine::schedule_job job, write_plan plan) {
-  job.no_rerun = job.no_rerun && is_immediate(job.config);
-  if (!job.no_rerun) return k_.submit(c, std::move(job), std::move(plan));
-  k_.at_level(c, [this, call = c, job = std::move(job), plan = std::move(plan)](duration left) mutable {
-    if (k_.level() < level_with::updated_jobs) job.replace = job.no_rerun = false;
-    call.timeout = left;
-    k_.submit(call, std::move(job), std::move(plan));
-  });
 }
 
 }  // namespace coterie::engine

@@ -21,7 +21,6 @@ class job_intake {
 
  private:
   result<void> spell_zone(calendar::schedule&, bool& for_good) const;
-  void submit(const admitted_call&, machine::schedule_job, write_plan);
 
   kernel& k_;
   early_calls waiting_;

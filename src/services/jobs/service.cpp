@@ -117,7 +117,6 @@ void job_service::on_happening(const machine::happening& h) {
   if (const auto* x = get_if<machine::session_ended>(&h)) return calls.on_ended(x->epoch);
   if (const auto* x = get_if<machine::run_claimed>(&h)) return calls.on_claimed(*x);
   if (const auto* x = get_if<machine::run_cancelled>(&h)) return calls.on_cancelled(*x);
-  if (const auto* x = get_if<machine::job_changed>(&h); x != nullptr && x->removed) return calls.on_removed(x->id);
   if (const auto* x = get_if<machine::run_finished>(&h)) {
     calls.on_finished(*x);
     wake_waiting_jobs();

@@ -331,7 +331,7 @@ struct job_record {
   wall_time recorded;              ///< by turn::lived: when its history got a line, the last time; from level 4 on
   wall_time succeeded{};           ///< when the log was told of its last success; from level 4 on
   /// No run with a lower number has stored output. This decides only how rows are deleted, and never which, so it needs
-  /// no feature level: a node of 1.3.0 resets it to zero whenever it stores output.
+  /// no feature level: it is zero in a record that version 1.3.0 stored.
   std::uint64_t outputs_first = 0;
 
   static constexpr std::string_view key_classes = "j";

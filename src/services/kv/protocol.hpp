@@ -133,9 +133,7 @@ struct set_kv_quotas {
   machine::set_kv_quotas change;
 
   using response_type = done;
-  static constexpr operation traits() {
-    return operation(access_mode::write, prerequisite::log, admitted::normally).from_level(level_with::kv_quotas);
-  }
+  static constexpr operation traits() { return operation(access_mode::write, prerequisite::log, admitted::normally); }
 };
 
 using kv_requests = type_list<set_kv, get_kv, page_kv, close_pages, watch_kv, set_kv_quotas>;
@@ -153,13 +151,7 @@ class whole_kv_list {
   /// Takes the response to next(), and returns true if there is more. The age of the first page is that of the list.
   bool add(kv_list page) {
     const bool more = std::exchange(page.more, false);
-    if (more && page.view != 0) {
-      next_ = page_kv{first_.key, page.view, {page.values.back().key}};
-    } else if (more) {  // A node of 1.3.0 opens no view.
-      auto rest = first_;
-      rest.part.after = page.values.back().key;
-      next_ = std::move(rest);
-    }
+    if (more) next_ = page_kv{first_.key, page.view, {page.values.back().key}};
     if (whole_)
       std::ranges::move(page.values, std::back_inserter(whole_->values));
     else

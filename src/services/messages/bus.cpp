@@ -178,11 +178,6 @@ void bus::clear(node_id origin, const std::string& stream) {
   for (const auto& [name, c] : caches_) deliver(name, std::nullopt, origin, 0);
 }
 
-bool bus::has_exact_farewell(node_id origin) const {
-  const auto* member = members_.find(origin);
-  return member != nullptr && member->info.protocol_max >= level_with::exact_farewells;
-}
-
 bus::progress& bus::of(node_id origin, boot_epoch boot, const std::string& stream, std::uint64_t first_seen) {
   const auto key = std::pair(origin, stream);
   auto it = progress_.find(key);
@@ -194,16 +189,15 @@ bus::progress& bus::of(node_id origin, boot_epoch boot, const std::string& strea
     // What that origin invalidated before we first heard of it is unknown here. If it is little, it is asked for: some
     // may be under way, with values, and gossip was quicker.
     const bool is_little = first_seen <= little;
-    it = progress_.emplace(key, progress{boot, has_exact_farewell(origin), is_little ? 0 : first_seen, first_seen})
-             .first;
+    it = progress_.emplace(key, progress{boot, is_little ? 0 : first_seen, first_seen}).first;
     if (!is_little)
       clear(origin, stream);
     else if (first_seen > 0)
       pull(origin, stream, it->second);
   } else if (it->second.boot < boot) {
     // Gossip reports a restart after which digests may be missing, so only the gaps that it cannot see matter here.
-    const auto before = std::exchange(it->second, progress{boot, has_exact_farewell(origin)});
-    if (behind_.erase(key) > 0 || !before.has_exact_farewell) forget(origin, stream);
+    it->second = progress{boot};
+    if (behind_.erase(key) > 0) forget(origin, stream);
   }
   return it->second;
 }
@@ -421,7 +415,7 @@ void bus::drop_progress(node_id who) {
 void bus::forget_all(node_id who, boot_epoch boot) {
   drop_progress(who);
   for (const auto& [name, c] : caches_) {
-    progress_.emplace(origin_key{who, name}, progress{boot, has_exact_farewell(who)});
+    progress_.emplace(origin_key{who, name}, progress{boot});
     forget(who, name);
   }
 }

@@ -133,7 +133,6 @@ class bus {
   };
   struct progress {  // one origin's progress in one stream
     boot_epoch boot;
-    bool has_exact_farewell = false;  // That of 1.3.0 omits the invalidations that its node accepted last.
     std::uint64_t applied = 0, known = 0;
     instant behind_since = never, pulled = instant::min();
   };
@@ -175,7 +174,6 @@ class bus {
   void clear(node_id origin, const std::string& stream);
   void drop_progress(node_id origin);
   void apply(node_id from, boot_epoch, const wire::invalidation&);
-  bool has_exact_farewell(node_id origin) const;
   progress& of(node_id, boot_epoch, const std::string& stream, std::uint64_t first_seen);
   void pull(node_id, const std::string& stream, progress&);
   void give_up(node_id origin, const std::string& stream, progress&);

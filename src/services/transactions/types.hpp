@@ -16,7 +16,7 @@ struct transaction_entry {
   std::string queue;
   queue_item item{};
   /// If the item's idempotency key is in use, the transaction fails instead of skipping the item. The flag is ignored
-  /// below level_with::failing_duplicates, as older nodes do, so it does not raise the command's level.
+  /// below level_with::failing_duplicates, as older versions did, so it does not raise the command's level.
   bool fails_if_duplicate = false;
 };
 

@@ -297,19 +297,16 @@ TEST_CASE("a node that is killed during its stop counts as crashed, unless it ha
   CHECK(w.clears(cache) == (has_said_farewell ? 0 : 1));
 }
 
-TEST_CASE("the first invalidation after a graceful restart clears its cache only if the farewell was inexact") {
-  const bool is_exact = GENERATE(false, true);
-  engine::options o;
-  if (!is_exact) o.level = level_with::exact_farewells - 1;
-  departure_world w(3, o);
+TEST_CASE("the first invalidation after a graceful restart clears nothing") {
+  departure_world w(3, {});
   const auto cache = w.patient_cache(0);
   expect<wire::done>(w.ask(2, wire::invalidate_cache{"c", "1"}));
   w.stop(2);
-  w.exchange(2, newest_level);
+  w.restart(2);
   REQUIRE(w.run_until_active());
   CHECK(w.clears(cache) == 0);
   expect<wire::done>(w.ask(2, wire::invalidate_cache{"c", "2", true}));
-  CHECK(w.clears(cache) == (is_exact ? 0 : 1));
+  CHECK(w.clears(cache) == 0);
 }
 
 TEST_CASE("the wait after the farewell does not make a leave exceed its timeout") {

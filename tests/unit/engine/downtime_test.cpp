@@ -14,15 +14,9 @@ using namespace coterie;
 using namespace coterie::test;
 using std::chrono::milliseconds;
 
-engine::options supporting(feature_level level) {
-  engine::options o;
-  o.level = level;
-  return o;
-}
-
 /// A cluster with the keys "short" and "long", whose TTLs are 15 minutes and 10 hours.
 struct expiring_nodes : active_nodes {
-  explicit expiring_nodes(std::size_t n, feature_level level = newest_level) : active_nodes(n, supporting(level)) {
+  explicit expiring_nodes(std::size_t n) : active_nodes(n) {
     run(100ms);
     put("short", 15min);
     put("long", 10h);
@@ -163,16 +157,12 @@ TEST_CASE("downtime: a restarted node without a quorum refuses a stale read of a
   CHECK(expect<wire::kv_list>(stale("short")).values.empty());
 }
 
-TEST_CASE("downtime: it counts from its feature level on, unless a TTL was set before the level rose") {
-  expiring_nodes w(3, base_level);
-  w.stop_for(1h);
-  w.exchange(0, newest_level);
-  w.exchange(1, newest_level);
-  CHECK(w.minutes_left("short") == 15);
-  const bool sets_ttl = GENERATE(false, true);
-  if (sets_ttl) w.put("new", 15min);
-  w.exchange(2, newest_level);
-  REQUIRE(w.run_until([&] { return w.state().globals().level == newest_level; }));
-  CHECK(w.minutes_left("long") == (sets_ttl ? 600 : 540));
+TEST_CASE("downtime: it also counts if the cluster stopped below its feature level") {
+  expiring_nodes w(GENERATE(1, 3));
+  w.replace_disks(level_with::counted_downtime - 1, w.now().wall - 1h,
+                  {machine::step_kv{.ops = {{machine::kv_action::put, "old", "v", 0, 10h}}}});
+  w.start_all();
+  REQUIRE(w.run_until_active());
+  CHECK(w.minutes_left("old") == 540);
   CHECK(w.same_state());
 }

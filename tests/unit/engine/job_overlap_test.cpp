@@ -11,7 +11,7 @@ namespace {
 
 /// A node on which the first run of the job "j" ignores all stop requests.
 struct overlap_world : job_world {
-  explicit overlap_world(bool is_local, engine::options o = {}) : job_world(1, std::move(o)), backup(runner()) {
+  explicit overlap_world(bool is_local) : backup(runner()) {
     add.local = is_local;
     add.job.id = "j";
     add.job.config.runner = "backup";
@@ -128,29 +128,9 @@ TEST_CASE("overlap: a job that its own run schedules for the present starts when
   CHECK(w.starts_next_run());
 }
 
-TEST_CASE("overlap: at level 9, a handler that has outlasted a passivation is named") {
-  engine::options o;
-  o.level = base_level;
-  overlap_world w(false, o);
-  expect<wire::done>(w.ask(0, wire::passivate_node{1s}, 2min));
-  w.run(61s);
-  CHECK_THAT(w.hung_handlers(), Catch::Matchers::EndsWith("despite a drain)"));
-}
-
 TEST_CASE("overlap: a job that allows it does not wait for the run of a removed job") {
   overlap_world w(false);
   w.add.job.config.on_overlap = machine::overlap_policy::allow;
-  w.interrupt("removal");
-  CHECK(w.starts_next_run());
-}
-
-TEST_CASE("overlap: at level 9, a cancelled run blocks its job, but a removal forgets it") {
-  engine::options o;
-  o.level = base_level;
-  overlap_world w(false, o);
-  w.interrupt("cancellation");
-  CHECK(!w.starts_next_run());
-  CHECK(!is<wire::job_ordered>(w.ask(0, wire::order_job{"j", machine::job_order::abandon})));
   w.interrupt("removal");
   CHECK(w.starts_next_run());
 }

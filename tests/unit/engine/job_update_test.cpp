@@ -39,19 +39,6 @@ TEST_CASE("an immediate job runs once, however often it is updated") {
   CHECK(w.job().config.retries == 5);
 }
 
-TEST_CASE("below the feature level for it, an update keeps an immediate job and replaces any other") {
-  engine::options previous;
-  previous.level = base_level;
-  job_world w(1, previous);
-  const auto runner = w.runner();
-  CHECK(expect<wire::job_added>(w.ask(0, immediate_update(1))).changed);
-  expect<wire::done>(w.finish(w.first_run(runner)));
-  CHECK_FALSE(expect<wire::job_added>(w.ask(0, immediate_update(2))).changed);
-  auto hourly = immediate_update(2);
-  hourly.job.config.when = calendar::interval_schedule{1h};
-  CHECK(expect<wire::job_added>(w.ask(0, hourly)).changed);
-}
-
 TEST_CASE("a one-time job that is updated before its first millisecond has passed runs once") {
   job_world w;
   const auto runner = w.runner();

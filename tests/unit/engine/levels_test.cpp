@@ -30,27 +30,28 @@ machine::member_record member(std::uint64_t n, feature_level l) {
 }  // namespace
 
 TEST_CASE("levels: what changed of members comes first, and the lowest that all support is taken") {
-  const auto old = member(1, 9), ten = member(2, 10), eleven = member(3, 11), unknown = member(4, 1);
+  constexpr feature_level next = base_level + 1, later = base_level + 2;
+  const auto old = member(1, base_level), newer = member(2, next), newest = member(3, later), unknown = member(4, 1);
   const auto raised = [](const std::vector<machine::command_body>& all) -> std::optional<feature_level> {
     if (all.size() != 1 || !holds_alternative<machine::raise_level>(all[0])) return std::nullopt;
     return get<machine::raise_level>(all[0]).level;
   };
-  CHECK(engine::next_level(9, {}).empty());
-  CHECK(engine::next_level(9, {{&old, 9}, {&ten, 10}}).empty());
-  CHECK(engine::next_level(9, {{&old, std::nullopt}, {&ten, 10}}).empty());
-  CHECK(raised(engine::next_level(9, {{&ten, std::nullopt}, {&eleven, 11}})) == 10);
-  CHECK(raised(engine::next_level(10, {{&eleven, std::nullopt}, {&eleven, 11}})) == 11);
-  CHECK(engine::next_level(10, {{&ten, 10}, {&eleven, 11}}).empty());
-  const auto changed = engine::next_level(9, {{&old, 10}, {&ten, 10}});
+  CHECK(engine::next_level(base_level, {}).empty());
+  CHECK(engine::next_level(base_level, {{&old, base_level}, {&newer, next}}).empty());
+  CHECK(engine::next_level(base_level, {{&old, std::nullopt}, {&newer, next}}).empty());
+  CHECK(raised(engine::next_level(base_level, {{&newer, std::nullopt}, {&newest, later}})) == next);
+  CHECK(raised(engine::next_level(next, {{&newest, std::nullopt}, {&newest, later}})) == later);
+  CHECK(engine::next_level(next, {{&newer, next}, {&newest, later}}).empty());
+  const auto changed = engine::next_level(base_level, {{&old, next}, {&newer, next}});
   REQUIRE(changed.size() == 1);
   CHECK(get<machine::add_member>(changed[0]).id == old.id);
-  CHECK(get<machine::add_member>(changed[0]).level == 10);
+  CHECK(get<machine::add_member>(changed[0]).level == next);
   // Back to an earlier version before it was taken.
-  CHECK(get<machine::add_member>(engine::next_level(9, {{&ten, 9}}).at(0)).level == 9);
+  CHECK(get<machine::add_member>(engine::next_level(base_level, {{&newer, base_level}}).at(0)).level == base_level);
   // Below the base level, the rise comes first, and no member keeps it lower.
-  CHECK(raised(engine::next_level(1, {{&unknown, 10}, {&old, 10}})) == 10);
-  CHECK(raised(engine::next_level(1, {{&unknown, std::nullopt}, {&ten, 10}})) == base_level);
-  CHECK(raised(engine::next_level(8, {{&unknown, 8}, {&ten, 10}})) == base_level);
+  CHECK(raised(engine::next_level(1, {{&unknown, next}, {&old, next}})) == next);
+  CHECK(raised(engine::next_level(1, {{&unknown, std::nullopt}, {&newer, next}})) == base_level);
+  CHECK(raised(engine::next_level(base_level - 1, {{&unknown, base_level - 1}, {&newer, next}})) == base_level);
 }
 
 TEST_CASE("levels: a cluster of one version has its level before its nodes are active") {

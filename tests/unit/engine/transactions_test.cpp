@@ -41,15 +41,3 @@ TEST_CASE("transactions: a used idempotency key fails the whole transaction, unl
   CHECK(credited(w) == "2");
   CHECK(w.same_state());
 }
-
-TEST_CASE("transactions: below its feature level, a used idempotency key only skips its entry") {
-  engine::options o;
-  o.level = base_level;
-  active_nodes w(1, o);
-  const auto ids = expect<wire::kv_stepped>(w.ask(0, credit({failing("a")}))).ids;
-  CHECK(expect<wire::kv_stepped>(w.ask(0, credit({failing("a")}))).ids == ids);
-  w.exchange(0, newest_level);
-  REQUIRE(w.run_until([&] { return w[0].look().machine->globals().level == newest_level; }));
-  CHECK(credited(w) == "2");  // The log was replayed by the old rule.
-  CHECK(refusal(w.ask(0, credit({failing("a")}))) == errc::exists);
-}

@@ -9,12 +9,12 @@ using namespace coterie::test;
 using namespace std::chrono_literals;
 using Catch::Matchers::ContainsSubstring;
 
-constexpr feature_level level_of_1_2 = base_level - 1;
+constexpr feature_level old_level = base_level - 1;
 
-/// A stopped cluster of version 1.2.0. Each node that a test restarts runs this version.
+/// A stopped cluster of a release before the previous one. Each node that a test restarts runs this version.
 struct stopped_cluster : nodes {
   explicit stopped_cluster(std::size_t n, engine::options o = {}) : nodes(n, std::move(o)) {
-    replace_disks(level_of_1_2, now().wall);
+    replace_disks(old_level, now().wall);
   }
 
   feature_level level_at(std::size_t i) const { return (*this)[i].look().machine->globals().level; }
@@ -26,23 +26,23 @@ struct stopped_cluster : nodes {
     return run_until([&] { return end_of(i).has_value(); });
   }
   /// Greets node `to` as the founder `from` would with an older release.
-  engine::stream_id knock(std::size_t from, std::size_t to, const std::string& version = "1.2.0") {
+  engine::stream_id knock(std::size_t from, std::size_t to, const std::string& version = "1.3.0") {
     const auto opened = connect(to, address_of(from));
     auto h = *heard<swim::hello>(opened);
     h.id = old_id(from);
     h.name = name(from);
     h.advertise = address_of(from);
     h.version = version;
-    h.protocol_max = level_of_1_2;
+    h.protocol_max = old_level;
     h.placeless = false;
     hear(opened, {h.cluster_known, h});
     return opened;
   }
 };
 
-engine::options previous_release() {
+engine::options of_previous_release() {
   engine::options o;
-  o.version = "1.3.0";
+  o.version = previous_release;
   o.level = base_level;
   return o;
 }
@@ -57,14 +57,17 @@ TEST_CASE("base level: a cluster whose nodes are all upgraded together rises at 
 }
 
 TEST_CASE("base level: an upgrade of all nodes overrides a hold, which then keeps the base level") {
-  stopped_cluster w(3);
+  engine::options o;
+  o.hold_level = GENERATE(false, true);
+  stopped_cluster w(3, o);
   const auto holder = GENERATE(0U, 1U, 2U);
-  w.store_hold(holder);
+  if (!o.hold_level) w.store_hold(holder);
   w.start({0, 1, 2});
   REQUIRE(w.run_until_active());
   w.run(10s);
   CHECK(w.level_at(0) == base_level);
-  expect<wire::done>(w.ask(holder, wire::hold_level{false}));
+  for (std::size_t i = 0; i < w.size(); ++i)
+    if (o.hold_level || i == holder) expect<wire::done>(w.ask(i, wire::hold_level{false}));
   CHECK(w.run_until([&] { return w.level_at(0) == newest_level; }));
 }
 
@@ -92,13 +95,13 @@ TEST_CASE("base level: a node that an old member greets exits, names it, and sen
   const bool is_held = GENERATE(false, true);
   w.start({upgraded});
   w.run(4s);
-  const auto stream = w.knock(old, upgraded, is_held ? "1.3.0" : "1.2.0");
+  const auto stream = w.knock(old, upgraded, is_held ? previous_release : "1.3.0");
   REQUIRE(w.exits(upgraded));
   CHECK(w.end_of(upgraded)->how == engine::node_end::failed);
   CHECK_THAT(w.end_of(upgraded)->reason,
-             ContainsSubstring(w.name(old) + (is_held ? " holds the feature level" : " runs version 1.2.0")));
+             ContainsSubstring(w.name(old) + (is_held ? " holds the feature level" : " runs version 1.3.0")));
   CHECK_FALSE(w.heard<wire::join_answer>(stream));
-  CHECK(w.level_at(upgraded) == level_of_1_2);
+  CHECK(w.level_at(upgraded) == old_level);
 }
 
 TEST_CASE("base level: a node exits at once if most voters are old") {
@@ -119,17 +122,29 @@ TEST_CASE("base level: an old member that is upgraded a moment later stops nobod
 }
 
 TEST_CASE("base level: beside a running older release, a node exits instead of overriding its own hold") {
-  stopped_cluster w(2, previous_release());
-  w.store_hold(0);
+  auto o = of_previous_release();
+  o.hold_level = GENERATE(false, true);
+  stopped_cluster w(2, o);
+  if (!o.hold_level) w.store_hold(0);
   w.start({0});
   w.restart(1);
   REQUIRE(w.exits(0));
   CHECK_THAT(w.end_of(0)->reason, ContainsSubstring("a holds the feature level"));
-  CHECK(w.level_at(0) == level_of_1_2);
+  CHECK(w.level_at(0) == old_level);
+}
+
+TEST_CASE("base level: a node exits instead of overriding a hold that shows only in an older member's gossip") {
+  stopped_cluster w(2, of_previous_release());
+  w.store_hold(1);
+  w.start({0});
+  w.restart(1);
+  REQUIRE(w.exits(0));
+  CHECK_THAT(w.end_of(0)->reason, ContainsSubstring("(b holds the feature level)"));
+  CHECK(w.level_at(0) == old_level);
 }
 
 TEST_CASE("base level: without a quorum, a node does not conclude from its own state that it must exit") {
-  stopped_cluster w(5, previous_release());
+  stopped_cluster w(5, of_previous_release());
   w.start({0});
   w.restart(1);
   w.run(10s);
@@ -162,7 +177,7 @@ TEST_CASE("base level: a member that missed the rise stops no node, even one tha
 }
 
 TEST_CASE("base level: a new cluster that is founded with the previous release starts at its level") {
-  nodes w(3, previous_release());
+  nodes w(3, of_previous_release());
   w.exchange(GENERATE(0U, 2U), newest_level);
   REQUIRE(w.run_until_active());
   w.run(10s);
@@ -179,7 +194,7 @@ TEST_CASE("base level: a gossip-only node ignores an old peer, and keeps running
   w.knock(2, 0);
   w.knock(1, 0);
   w.run(10s);
-  CHECK(w.logged(0, "b runs version 1.2.0") == 1);
+  CHECK(w.logged(0, "b runs version 1.3.0") == 1);
   CHECK((w.at(stream).closed && !w.heard<wire::join_answer>(stream)));
   CHECK(w[0].look().members->find(w.old_id(1)) == nullptr);
   CHECK_FALSE(w.end_of(0));

@@ -268,7 +268,8 @@ TEST_CASE("clients: automatic keys evict none of the application's keys in a jou
   max.keys_per_journal = 2;
   client_world w(max);
   const bool is_raised = GENERATE(false, true);
-  w.duty(raise_level{is_raised ? level_with::separate_automatic_keys : base_level});
+  w.duty(raise_level{level_with::separate_automatic_keys - 1});
+  if (is_raised) w.duty(raise_level{level_with::separate_automatic_keys});
   auto c = w.connect();
   const auto append = [&](const std::string& key, bool is_automatic) {
     c.automatic_key = is_automatic;

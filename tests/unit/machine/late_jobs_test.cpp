@@ -14,6 +14,8 @@ using namespace coterie::machine;
 
 namespace {
 
+constexpr feature_level level_9 = level_with::late_jobs - 1;
+
 struct late_world : world {
   job_config config{.runner = "r", .when = calendar::once_schedule{now + 10s}, .params = {}};
 
@@ -33,7 +35,7 @@ struct late_world : world {
 }  // namespace
 
 TEST_CASE("late: a one-time job waits for its runner without a limit, and the leader proposes nothing") {
-  late_world w(GENERATE(base_level, newest_level));
+  late_world w(GENERATE(level_9, newest_level));
   for (int i = 0; i < 100; ++i) w.add(fmt::to_string(i));
   w.wait(69s);
   CHECK(w.late_count() == 0);
@@ -157,8 +159,19 @@ TEST_CASE("late: a job cannot be created over an hour in the past, unless its ca
   CHECK(w.add().ok());
 }
 
+TEST_CASE("late: the run of a removed job still counts, except in a log of level 9") {
+  const auto level = GENERATE(level_9, level_with::lingering_runs);
+  late_world w(level);
+  w.open_with_runner(1);
+  w.add();
+  w.wait(11s);
+  const auto fence = w.job("j").running.at(0).fence;
+  REQUIRE(w.duty(unschedule_job{"j"}).ok());
+  CHECK((jobs_in(w.m).find_run("j", fence) == nullptr) == (level == level_9));
+}
+
 TEST_CASE("late: declaring a job again after the upgrade changes nothing") {
-  late_world w(base_level);
+  late_world w(level_9);
   auto a = w.open_with_runner(1);
   w.config.when = calendar::once_schedule{};
   if (GENERATE(false, true)) w.config.catch_up = 1h;

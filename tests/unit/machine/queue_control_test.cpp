@@ -339,6 +339,15 @@ TEST_CASE("transactions: keys, queues, journals and the delivery change together
   CHECK(old.send(step_kv{.entries = {{"q", plain()}}}).code == errc::unavailable);
 }
 
+TEST_CASE("transactions: in a log below its feature level, a used idempotency key only skips its entry", "[queues]") {
+  queue_world w({}, level_with::failing_duplicates - 1);
+  const step_kv step{.entries = {{"q", with_key("k"), true}}};
+  CHECK(w.send(step).ids == ids{1});
+  CHECK(w.send(step).ids == ids{1});
+  w.duty(raise_level{level_with::failing_duplicates});
+  CHECK(w.send(step).code == errc::exists);
+}
+
 TEST_CASE("queues: removing an entry invalidates only the reads of that entry", "[queues]") {
   queue_world w(few_cards());
   w.add(std::vector(6, delayed(1s)));

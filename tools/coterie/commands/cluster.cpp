@@ -5,7 +5,6 @@
 
 #include "commands.hpp"
 #include "connection/answers.hpp"
-#include "connection/required_level.hpp"
 #include "render/documents.hpp"
 #include "shell/output.hpp"
 
@@ -153,7 +152,6 @@ int cluster_lead_from(const common& c, std::optional<std::string> zone) {
 int cluster_resume(const common& c, const std::string& id) {
   auto node = c.connect();
   const auto s = node.ask(wire::get_status{}, c.patience());
-  require_level(s, base_level + 1, "cannot resume a cluster: use an upgraded node");
   node.ask(wire::resume_cluster{id}, c.patience());
   if (c.as_json)
     print(json{{"cluster_id", s.id.str()}, {"state", "resumed"}});

@@ -4,7 +4,6 @@
 #include <fmt/format.h>
 
 #include "commands.hpp"
-#include "connection/required_level.hpp"
 #include "services/jobs/protocol.hpp"
 #include "shell/local_times.hpp"
 #include "shell/output.hpp"
@@ -27,7 +26,6 @@ int say(const common& c, const std::string& id, const char* key, const json& val
 
 int abandon(const common& c, const std::string& id) {
   auto node = c.connect();
-  require_level(node.ask(wire::get_status{}, c.patience()), level_with::lingering_runs, "has no --abandon: upgrade it");
   const auto n = node.ask(wire::order_job{id, machine::job_order::abandon}, c.patience()).count;
   return say(c, id, "cancelled", n,
              n == 0 ? "has no run to cancel"

@@ -9,7 +9,6 @@
 
 #include "commands.hpp"
 #include "commands/instance.hpp"
-#include "connection/required_level.hpp"
 #include "connection/restarts.hpp"
 #include "node/protocol.hpp"
 #include "render/cluster.hpp"
@@ -62,15 +61,11 @@ std::string largest_lags(std::vector<wire::node_cursor> cursors) {
   return text.empty() ? "-" : text;
 }
 
-// An older node would close the connection at the request that it does not know.
-bool knows_all_cursors(const wire::status_info& s) { return s.level.supported >= level_with::edited_cursors; }
-
 /// Returns all cursors of the journal, beginning with the node's own named consumers.
 std::vector<wire::node_cursor> cursors_of(const std::string& journal, client& node, const common& c) {
   const auto status = node.ask(wire::get_status{}, c.patience());
   std::vector<wire::node_cursor> all;
-  if (knows_all_cursors(status))
-    for (const auto& j : overview_with_cursors(node, c, wire::get_cursors{journal}).first_journals) all = cursors_in(j);
+  for (const auto& j : overview_with_cursors(node, c, wire::get_cursors{journal}).first_journals) all = cursors_in(j);
   if (all.empty())  // The journal may not exist yet.
     for (const auto& x : node.ask(wire::list_consumers{journal}, c.patience()).consumers)
       all.push_back({.node = status.node, .id = x.cursor, .behind = x.count, .consumer = x.name});
@@ -85,11 +80,6 @@ std::vector<wire::node_cursor> cursors_of(const std::string& journal, client& no
                           std::tie(x.instance, x.node, x.consumer));
   });
   return all;
-}
-
-void need_cursor_commands(client& node, const common& c) {
-  require_level(node.ask(wire::get_status{}, c.patience()), level_with::edited_cursors,
-                "cannot change this cursor: upgrade it");
 }
 
 wire::edit_instance_cursor edit_of(const cursor_name& x, machine::cursor_edit what) {
@@ -154,7 +144,6 @@ int journal_consumers(const common& c, const std::string& name) {
 
 int journal_remove_cursor(const common& c, const cursor_name& x) {
   auto node = c.connect();
-  if (x.consumer.empty() || !x.instance.empty()) need_cursor_commands(node, c);
   if (x.instance.empty())
     node.ask(wire::remove_consumer{x.journal, x.consumer}, c.patience());
   else
@@ -165,7 +154,6 @@ int journal_remove_cursor(const common& c, const cursor_name& x) {
 
 int journal_skip_gap(const common& c, const cursor_name& x) {
   auto node = c.connect();
-  need_cursor_commands(node, c);
   if (x.instance.empty())
     node.ask(wire::skip_gap{x.journal, x.consumer}, c.patience());
   else

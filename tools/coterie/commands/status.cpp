@@ -9,7 +9,6 @@
 #include "commands/status_text.hpp"
 #include "connection/documents.hpp"
 #include "connection/node_view.hpp"
-#include "connection/required_level.hpp"
 #include "services/kv/protocol.hpp"
 
 namespace coterie::command {
@@ -111,12 +110,9 @@ int cluster_level(const common& c, std::optional<bool> hold) {
 int cluster_quotas(const common& c, std::optional<std::uint64_t> max_kv_keys,
                    std::optional<std::uint64_t> max_kv_bytes) {
   auto node = c.connect();
-  auto s = node.ask(wire::get_status{}, c.patience());
-  require_level(s, level_with::kv_quotas, "cannot show or set quotas: use an upgraded node");
-  if (max_kv_keys || max_kv_bytes) {
-    node.ask(wire::set_kv_quotas{{max_kv_keys, max_kv_bytes}}, c.patience());
-    s = node.read_back(wire::get_status{}, c.patience());
-  }
+  const bool sets = max_kv_keys || max_kv_bytes;
+  if (sets) node.ask(wire::set_kv_quotas{{max_kv_keys, max_kv_bytes}}, c.patience());
+  const auto s = sets ? node.read_back(wire::get_status{}, c.patience()) : node.ask(wire::get_status{}, c.patience());
   if (s.quotas.empty())
     throw command_error(failed,
                         fmt::format("{} has no replica of the cluster's data: ask a member that has one", s.node),

@@ -56,12 +56,13 @@ void refuse_low_level(const node_report& r) {
                         errc::bad_argument);
   };
   if (s.level.supported < base_level)
-    refuse(fmt::format("{} runs version {}", s.node, s.version), "first deploy 1.3.0 on all machines");
+    refuse(fmt::format("{} runs version {}", s.node, s.version),
+           fmt::format("first deploy {} on all machines", previous_release));
   // A level that waits for nobody is about to rise, as in a new cluster.
   if (s.level.supported == base_level && s.level.now < base_level && !s.level.waits_for.empty())
     refuse(fmt::format("an older version or a hold on {} keeps the cluster at level {}",
                        fmt::join(s.level.waits_for, ", "), s.level.now),
-           "first deploy 1.3.0 or run coterie cluster level release there");
+           fmt::format("first deploy {} or run coterie cluster level release there", previous_release));
 }
 
 /// Returns nothing unless the node responds. Throws if it is not for this application.
