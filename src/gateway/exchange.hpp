@@ -78,7 +78,6 @@ class exchange : public std::enable_shared_from_this<exchange> {
   std::optional<wire::staleness> staleness() const;
   std::optional<machine::lock_guard> guard() const;
   std::uint32_t limit() const;
-  bool is_batch() const { return asked.has_batch_type || query.flag("batch"); }
   /// Returns the parameter `client`, by which a client library identifies itself without a session.
   std::string client_id() const;
 

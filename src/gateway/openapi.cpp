@@ -141,16 +141,6 @@ json operation_of(const route& r) {
     j["requestBody"] =
         member("content", content_of(r.body, r.body_goes_on ? "application/x-ndjson" : "application/json"));
   if (is_required(r, "body")) j["requestBody"]["required"] = true;
-  if (r.body.starts_with("bytes ")) {
-    // Generators choose the first JSON type.
-    auto content = content_of(parts_of(r.body, ' ').back(), batch_media_type);
-    content.update(j["requestBody"]["content"]);
-    j["requestBody"]["content"] = std::move(content);
-    j["requestBody"]["description"] = fmt::format(
-        "Send a list to `{}-batches` instead. Here, it becomes the message of one entry, unless it has the "
-        "media type {} or `batch=true`.",
-        r.path.substr(0, r.path.size() - 2), batch_media_type);
-  }
   j["responses"][fmt::to_string(r.status)] = success_of(r);
   if (r.method == "GET" && r.path == "values/")
     j["responses"]["304"] = {

@@ -35,7 +35,10 @@ const char* add_header(request& r, std::string_view name, std::string_view value
   if (field == "content-encoding" && lowered(value) != "identity")
     return "Content-Encoding is not supported: send the body uncompressed";
   if (field == "content-range") return "Content-Range is not supported: send the whole body";
-  if (field == "content-type") r.has_batch_type = lowered(value).starts_with(batch_media_type);
+  // Other types are ignored, but a list with this one would be stored as a single message.
+  if (field == "content-type" && lowered(value).starts_with("application/vnd.coterie.batch+json"))
+    return "the media type application/vnd.coterie.batch+json is not supported: send the list to queue-batches or "
+           "journal-batches as application/json";
   if (field == "prefer" && lowered(value).find("return=minimal") != std::string::npos) r.prefers_minimal = true;
   const auto append_to = [value](std::string& list) { list.append(list.empty() ? "" : ",").append(value); };
   if (field == "traceparent") append_to(r.traceparent);

@@ -12,9 +12,6 @@ namespace coterie::gateway {
 
 using namespace std::string_view_literals;
 
-/// It implies `batch=true`, so that a client that was generated from OpenAPI cannot forget that parameter.
-inline constexpr const char* batch_media_type = "application/vnd.coterie.batch+json";
-
 struct request {
   std::string method, target;
   bool is_old = false;  ///< HTTP/1.0, which knows no chunks
@@ -23,7 +20,6 @@ struct request {
   /// The headers that count here. All others are dropped.
   std::optional<std::string> host, origin, authorization, if_match, if_none_match, idempotency_key, session, sequence;
   std::optional<std::string> require_quorum, if_duplicate, gaps, continuation;
-  bool has_batch_type = false;          ///< Its Content-Type is batch_media_type.
   bool prefers_minimal = false;         ///< It has `Prefer: return=minimal` (RFC 7240).
   std::string traceparent, tracestate;  ///< Repeated headers are joined with commas.
   std::string body;

@@ -326,14 +326,13 @@ constexpr auto all_shapes = std::to_array<shape>({
      "type:(refused) ticket:string error:problem"},
     {"result",
      "The outcome of a work item. For a queue entry, `retry` schedules another attempt after the backoff (`pause_ms` "
-     "overrides it), `reject` dead-letters the entry, and `requeue` returns it without counting an attempt. `again`, "
-     "`failed` and `back` are aliases of these three, in that order. `lost` reports interrupted work. "
+     "overrides it), `reject` dead-letters the entry, and `requeue` returns it without counting an attempt. "
+     "`lost` reports interrupted work. "
      "`postpone` is a retry that counts no attempt, and `failure` is stored in the entry's history. A job "
      "run keeps `failure` as its output. "
      "`message` is the reply, the queue entry's result or the error. `upto` is the last journal entry that was "
      "processed.",
-     "ticket:string what:(done|again|failed|back|lost|retry|reject|requeue|postpone) message?:string "
-     "message_hex?:string "
+     "ticket:string what:(done|lost|retry|reject|requeue|postpone) message?:string message_hex?:string "
      "pause_ms?:integer upto?:integer failure?:failure"},
 
     // Client sessions
@@ -353,10 +352,9 @@ constexpr auto all_shapes = std::to_array<shape>({
     {"delivery", "A queue entry or a job run for a session.",
      "ticket:string entry?:queue_entry run?:due_run runner?:string"},
     {"session_state",
-     "A session's state at a log index. A renewal adds `valid_ms`, and a poll adds `tickets`, `work` and "
-     "`ends_overdue_work`.",
+     "A session's state at a log index. A renewal adds `valid_ms`, and a poll adds `tickets` and `work`.",
      "index:integer active:boolean node_active:boolean locks:[session_lock] stop:[string] timed_out?:[string] "
-     "valid_ms?:integer tickets?:[string] work?:[delivery] ends_overdue_work?:boolean level?:integer"},
+     "valid_ms?:integer tickets?:[string] work?:[delivery] level?:integer"},
     {"session_patch", "A change of state. `passive` applies to the whole instance, and `paused` to this session.",
      "passive?:boolean paused?:boolean"},
     {"session_close",
@@ -369,7 +367,7 @@ constexpr auto all_shapes = std::to_array<shape>({
     {"run_result",
      "The outcome of a job run. `stopped` means that the run was asked to stop, and `draining` that its client "
      "refused locks. `failure` becomes its output.",
-     "ticket:string job:string what:(done|again|failed|back|lost|retry|reject|requeue) took_ms?:integer "
+     "ticket:string job:string what:(done|lost|retry|reject|requeue) took_ms?:integer "
      "message?:string message_hex?:string stopped?:boolean draining?:boolean failure?:failure"},
     {"instance_cursor",
      "The IDs of the last entry that an instance processed, and of the last entry that the journal has removed. "
@@ -466,7 +464,6 @@ constexpr auto all_options = std::to_array<option>({
     {"at_a_time", "integer",
      "The worker's concurrency: the maximum number of entries that it processes at once. The default is 1."},
     {"attempts", "integer", "The entry's number of attempts, instead of the queue's."},
-    {"batch", "boolean", "Read the body as `queue-batches` or `journal-batches` does. Prefer those routes."},
     {"beats", "boolean", "Start the response immediately, and send heartbeats while waiting."},
     {"binary", "boolean", "Accept a message that is not UTF-8. Workers receive it as hexadecimal digits."},
     {"client", "string", "A random id of at most 64 characters by which a client library identifies itself."},

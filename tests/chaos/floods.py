@@ -11,7 +11,7 @@ import sys
 from async_http import BROKEN, call, request
 
 REQUESTS = {
-    "bulk_adds": ("POST queues/flood?batch=true", json.dumps({"entries": [{"message": "m"}] * 500}).encode()),
+    "bulk_adds": ("POST queue-batches/flood", json.dumps({"entries": [{"message": "m"}] * 500}).encode()),
     "large_reads": ("GET values?prefix=flood/&limit=1000", b""),
     "large_writes": ("PUT values/flooded", b"x" * 100_000),
 }

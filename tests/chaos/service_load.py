@@ -86,7 +86,7 @@ class Client:
         """Some adds are repeated at another node with the same idempotency key."""
         name = next(self.ids)
         for socket in (self.socket, self.random.choice(list(self.sockets.values()))):
-            outcome, _ = await call(socket, "POST queues/work?batch=true", {"entries": [{"message": name, "key": name, "group": self.node}]})
+            outcome, _ = await call(socket, "POST queue-batches/work", {"entries": [{"message": name, "key": name, "group": self.node}]})
             note("add", id=name, outcome=outcome)
             if outcome != "unknown" and self.random.random() < 0.8:
                 return

@@ -141,7 +141,7 @@ def page(nodes, plain):
     at.must("POST", "queues/mail", "x")
     runner, worker = at("POST", "work/jobs/r"), at("POST", "work/queues/mail")
     runner.line(), worker.line()
-    at.must("POST", "results", {"ticket": worker.line()["ticket"], "what": "failed"})
+    at.must("POST", "results", {"ticket": worker.line()["ticket"], "what": "reject"})
     with browser.browser() as b:
         def shows(words):
             return eventually(lambda: words in b.run("document.body?.innerText ?? ''"))

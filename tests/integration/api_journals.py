@@ -21,7 +21,7 @@ def cursors(a: door, b: door) -> None:
     history = a("GET", "cursors/orders").body["history"]
     same("an unused journal is empty", [pending(), b("GET", "cursors/orders").body, b("GET", "consumers/orders").body["items"]],
          [[], {"count": 0, "retained": 0, "cursor": 0, "last": 0, "history": history}, []])
-    ids = a("POST", "journals/orders", {"entries": [{"message": m} for m in "123"]}, batch=True).body["ids"]
+    ids = a("POST", "journal-batches/orders", {"entries": [{"message": m} for m in "123"]}).body["ids"]
     same("another node sees the entries at once, and peeking consumes none", [pending(limit=2), pending()], [["1", "2"], ["1", "2", "3"]])
     work = b("POST", "work/journals/orders", consumer="index", limit=1)
     work.line()

@@ -26,7 +26,7 @@ def make_unreachable(sock):
 
 def slow_readers(own, port):
     """The node needs a short TTL, because the unreachable holder keeps its lock until its lease ends."""
-    own.must("POST", "journals/j", {"entries": [{"message": "x" * 2000}] * 500}, batch=True)
+    own.must("POST", "journal-batches/j", {"entries": [{"message": "x" * 2000}] * 500})
     follower = port("GET", "journals/j", watch=True)
     closing = own.connect()
     closing.request("GET", "/v1/journals/j?limit=500", headers={"Connection": "close"})

@@ -145,9 +145,9 @@ def queues(a, b):
     check("a worker gets the first, with a validity", some(job["entry"], "type", "message") == ["letter", "one"] and job["valid_ms"] > 0, job)
     same("another node takes no result", a("POST", "results", {"ticket": job["ticket"], "what": "done"}).code, "lock_lost")
     same("its own does, once", [b("POST", "results", {"ticket": job["ticket"], "what": "done"}).status for _ in range(2)], [204, 409])
-    b.must("POST", "results", {"ticket": work.line()["ticket"], "what": "failed", "message": "no such street"})
+    b.must("POST", "results", {"ticket": work.line()["ticket"], "what": "reject", "message": "no such street"})
     job = work.line()
-    b.must("POST", "results", {"ticket": job["ticket"], "what": "again", "pause_ms": 0})
+    b.must("POST", "results", {"ticket": job["ticket"], "what": "retry", "pause_ms": 0})
     job = work.line()
     same("again is another attempt", some(job["entry"], "message", "attempt"), ["three", 2])
     b.must("POST", "results", {"ticket": ready["ticket"], "what": "done"})
@@ -177,8 +177,8 @@ def journals(a, b):
     lines = b("GET", "journals/orders", watch=True, after="now")
     same("a journal's stream begins with its position", lines.line(beats=True), {"type": "beat", "after": 0})
     batch = {"entries": [{"message": "1", "type": "made"}, {"message": "2"}]}
-    ids = [n("POST", route, batch, {"Idempotency-Key": "k"}, **query).body["ids"]
-           for n, route, query in ((a, "journal-batches/orders", {}), (b, "journals/orders", {"batch": True}))]
+    same("the route for one entry refuses batch=true", a("POST", "journals/orders", batch, batch=True).status, 400)
+    ids = [n("POST", "journal-batches/orders", batch, {"Idempotency-Key": "k"}).body["ids"] for n in (a, b)]
     same("a batch with a key is appended once", ids[0], ids[1])
     a.must("POST", "journals/orders", "3", type="paid")
     same("its entries come", [some(lines.line()["entry"], "type", "message") for _ in range(3)], [["made", "1"], ["", "2"], ["paid", "3"]])
@@ -188,7 +188,7 @@ def journals(a, b):
     work = b("POST", "work/journals/orders", consumer="index", limit=2)
     work.line()
     seen = []
-    for result in ({"what": "again", "pause_ms": 1}, {"what": "done", "upto": ids[0][0]}, {"what": "done"}):
+    for result in ({"what": "retry", "pause_ms": 1}, {"what": "done", "upto": ids[0][0]}, {"what": "done"}):
         job = work.line()
         seen.append("".join(e["message"] for e in job["entries"]))
         b.must("POST", "results", {"ticket": job["ticket"], **result})
@@ -302,7 +302,7 @@ def jobs(a, b):
         return some(a("GET", "runs/leap", limit=1).body["items"][0], "outcome", "message")
     same("a run has its parameters, and its result is kept", [run({"what": "done", "message": "3 pages"}), last()], [order["params"], ["success", "3 pages"]])
     same("it printed nothing", a("GET", "output/leap").body["output"], "")
-    run({"what": "failed", "message": "asked to"},
+    run({"what": "reject", "message": "asked to"},
         lambda: same("a cancelled run is told", [a("DELETE", "runs/leap").body["count"], work.line()["type"]], [1, "stop"]))
     same("and is aborted", last()[0], "aborted")
     run(None)
@@ -366,7 +366,6 @@ def described(a):
     after = next(p["schema"] for p in paths["/v1/journals/{name}"]["get"]["parameters"] if p["name"] == "after")
     check("a journal's position can be passed back", schemas["journal_page"]["properties"]["after"] in after["anyOf"], after)
     check("ETag is declared", all("ETag" in o["responses"]["200"]["headers"] for o in paths["/v1/values/{name}"].values()))
-    check("batches name their option", all("batch=true" in paths[f"/v1/{p}/{{name}}"]["post"]["requestBody"]["description"] for p in ("queues", "journals")))
     same("the routes for lists take only plain JSON",
          [list(paths[f"/v1/{p}-batches/{{name}}"]["post"]["requestBody"]["content"]) for p in ("queue", "journal")], [["application/json"]] * 2)
     made = subprocess.run([sys.executable, ROOT / "tools/api_reference"], input=json.dumps(document), capture_output=True, text=True, check=True).stdout

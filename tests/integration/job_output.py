@@ -38,7 +38,7 @@ def run_job(c: cluster, node: str, job: str, runs: int) -> dict[str, bool]:
                 fence = line["run"]["fence"]
                 printed[fence] = len(printed) % 7 != 0
                 # Over HTTP, the details of a failure are the run's output.
-                result = {"what": "failed", "failure": {"message": f"run {fence}."}} if printed[fence] else {"what": "done"}
+                result = {"what": "reject", "failure": {"message": f"run {fence}."}} if printed[fence] else {"what": "done"}
                 results.append(json.dumps({"ticket": line["ticket"], **result}))
             post("results", results)
     return printed

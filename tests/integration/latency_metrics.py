@@ -112,7 +112,7 @@ def queues(metrics: Metrics, a: door, b: door) -> None:
     client = session(b)
     client.write(b.must, "PUT", "session/queues/timed", concurrency=1)
     a.must("POST", "queues/timed", "for a session")
-    for outcome in ("back", "done"):
+    for outcome in ("requeue", "done"):
         delivery, = client.poll_until(b, lambda state: state["work"])
         client.write(b.must, "POST", "session/entries/timed", {"results": [{"ticket": delivery["ticket"], "what": outcome}]})
     client.close(b.must)
@@ -124,7 +124,7 @@ def queues(metrics: Metrics, a: door, b: door) -> None:
     ticket = stream.line()["ticket"]
     a.must("PATCH", "queues/timed", {"handler_timeout_ms": 100})
     same("the handler is asked to stop", stream.line()["type"], "stop")
-    a.must("POST", "results", {"ticket": ticket, "what": "back"})
+    a.must("POST", "results", {"ticket": ticket, "what": "requeue"})
     for name, wanted in {"aside": 1, "paused": 0, "finished": 2, "cancelled_total": 1, "timed_out_total": 1}.items():
         metrics.expect(f"coterie_queue_{name} is {wanted}", f"queue_{name}{label}", [wanted] * 3)
     stream.close()

@@ -26,7 +26,7 @@ def start(nodes):
 
 def add(nodes, batch):
     entries = [{"message": "m", "key": f"{batch:036}/{i}"} for i in range(BATCH_SIZE)]
-    return door(nodes.folder / "a" / "api.sock")("POST", "queues/mail", {"entries": entries}, batch=True, timeout_ms=60000).body["ids"]
+    return door(nodes.folder / "a" / "api.sock")("POST", "queue-batches/mail", {"entries": entries}, timeout_ms=60000).body["ids"]
 
 
 def manifest_size(nodes):

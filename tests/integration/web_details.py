@@ -20,7 +20,7 @@ RUNNER = f"[runner.report]\ncommand = {json.dumps(['sh', '-c', 'echo $0; echo di
 
 
 def add(api, queue, entries):
-    response = api("POST", f"queues/{queue}", json.dumps({"entries": entries}), batch=True)
+    response = api("POST", f"queue-batches/{queue}", json.dumps({"entries": entries}))
     assert response.status == 201, response.body
     return response.body["ids"]
 

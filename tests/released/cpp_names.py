@@ -8,24 +8,16 @@ import subprocess
 from collections.abc import Iterator
 from xml.etree import ElementTree
 
-# These substitutions remove the declarations that the release marks as superseded. A struct stays, under its standard name.
-WITHOUT_SUPERSEDED = [
-    (r'struct COTERIE_DEPRECATED_NAME\("use (\w+)"\) \w+', r"struct \1"),
-    (r'\w+ COTERIE_DEPRECATED\(".*"\) = \w+,?', ""),
-    (r'COTERIE_DEPRECATED\(".*"\)[^;]*;', ""),
-    (r"^(#include .*|COTERIE_\w+_LEGACY_USE)$|\[\[(?s:.*?)\]\]|(?<!#define )\bCOTERIE_API\b", ""),
-]
+# Doxygen reads each header without its includes and attributes.
+IGNORED = r"^#include .*$|\[\[(?s:.*?)\]\]|(?<!#define )\bCOTERIE_API\b"
 DOXYFILE = "EXTRACT_ALL = YES\nEXCLUDE_SYMBOLS = detail impl\nGENERATE_XML = YES\nGENERATE_HTML = NO\nGENERATE_LATEX = NO\nXML_PROGRAMLISTING = NO\n"
 
 
 def declared(include: pathlib.Path, folder: pathlib.Path) -> Iterator[tuple[str, str]]:
-    """Yields each standard name, with a declaration that compiles only if the name exists. The directory `legacy` has no such names."""
+    """Yields each name, with a declaration that compiles only if the name exists."""
     folder.mkdir()
     for header in include.glob("coterie/*.h*"):
-        text = header.read_text(encoding="utf-8")
-        for pattern, replacement in WITHOUT_SUPERSEDED:
-            text = re.sub(pattern, replacement, text, flags=re.M)
-        (folder / header.name).write_text(text, encoding="utf-8")
+        (folder / header.name).write_text(re.sub(IGNORED, "", header.read_text(encoding="utf-8"), flags=re.M), encoding="utf-8")
     subprocess.run(["doxygen", "-"], input=DOXYFILE, text=True, cwd=folder, capture_output=True, check=True)
     for compound in (found for file in sorted(folder.glob("xml/*.xml")) for found in ElementTree.parse(file).iter("compounddef")):
         is_class = compound.get("kind") in ("class", "struct")
@@ -56,7 +48,7 @@ def compiling(probes: list[tuple[str, str]], include: pathlib.Path) -> set[str]:
 
 
 def compare(released: pathlib.Path, today: pathlib.Path, folder: pathlib.Path) -> tuple[set[str], set[str]]:
-    """Returns the standard names of the include directory `released`, and those of them that `today` lacks."""
+    """Returns the names of the include directory `released`, and those of them that `today` lacks."""
     probes = [(name, probe) for name, probe in dict(declared(released, folder)).items() if re.fullmatch(r"[\w:]+", name)]
     names = compiling(probes, released)  # This drops what cannot be probed, such as macros.
     return names, names - compiling(probes, today)

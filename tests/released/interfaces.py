@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The HTTP API, the metrics and the names in C and C++ of the previous release are still there.
 
-A name may be missing only if that release marked it as superseded, or if the changelog's table "Removed names" lists it.
+A name may be missing only if the changelog's table "Removed names" lists it.
 With `--record DIRECTORY`, this script writes the HTTP API and the metrics of COTERIE there instead, for tools/build_released.
 """
 
@@ -20,21 +20,17 @@ from ports import free_ports  # noqa: E402
 from released import COMMIT, ROOT, VERSION, export, released, upgrade_notes  # noqa: E402
 
 PROSE = {"description", "remedy", "summary", "title", "version"}
-# The node still honours this header, but its response never fitted the operation's schema, so only the summary describes it.
-DESCRIBED_IN_PROSE = "//v1/status/get/parameters: {'name': 'Prefer',"
-# The node ignores this header, because a drain no longer ends a job run.
-IGNORED = "//v1/session/poll/post/parameters: {'name': 'Coterie-Handlers-Stopped',"
 
 
-def lost(then, now, path=""):
-    """The paths of the parts of a released OpenAPI document that today's lacks."""
+def lost(then, now, path=()):
+    """Returns the path of each part of a released OpenAPI document that today's lacks."""
     if isinstance(then, dict) and isinstance(now, dict):
         if any(not lost(then, choice) for choice in now.get("anyOf", []) + now.get("oneOf", [])):
             return []  # The schema has become one of several alternatives.
-        return [where for key, value in then.items() if not (key in PROSE and isinstance(value, str))
-                for where in lost(value, now.get(key), f"{path}/{key}")]
+        return [part for key, value in then.items() if not (key in PROSE and isinstance(value, str))
+                for part in lost(value, now.get(key), (*path, key))]
     if isinstance(then, list) and isinstance(now, list):
-        return [f"{path}: {item}" for item in then if all(lost(item, other) for other in now)]
+        return [(*path, item.get("name", str(item)) if isinstance(item, dict) else item) for item in then if all(lost(item, other) for other in now)]
     return [] if then == now else [path]
 
 
@@ -65,18 +61,28 @@ def record(directory: pathlib.Path) -> None:
     (directory / "metrics.txt").write_text("\n".join(sorted(set(metrics))))
 
 
+def removed_in(interface: str) -> list[str]:
+    """Returns the column "Removed" of each row that concerns the interface."""
+    table = upgrade_notes().partition("#### Removed names")[2]
+    return [removed for interfaces, removed in re.findall(r"^\| (.*?) \| (.*?) \|", table, re.M) if re.search(interface, interfaces)]
+
+
+def is_removed_from_api(path: tuple[str, ...]) -> bool:
+    """The row of an enumeration's value must also name its field, because other fields may have the same value."""
+    names = [path[-3], path[-1]] if path[-2] == "enum" else [path[-1]]
+    return any(all(f"`{name}`" in row for name in names) for row in removed_in("HTTP"))
+
+
 def is_listed_as_removed(name: str, interface: str) -> bool:
     """In a row such as "`journal::keep`, `async_keep`", the class also applies to the later names. A removed class includes its members."""
     *scopes, member = name.removeprefix("coterie::").removeprefix("::").split("::")
-    table = upgrade_notes().partition("#### Removed names")[2]
-    for interfaces, removed in re.findall(r"^\| (.*?) \| (.*?) \|", table, re.M):
-        if re.search(interface, interfaces):
-            scope: list[str] = []
-            for listed in re.findall(r"`([\w:]+)", removed):
-                *own_scope, last = listed.split("::")
-                scope = own_scope or scope
-                if last in scopes and not own_scope or last == member and scope == scopes:
-                    return True
+    for removed in removed_in(interface):
+        scope: list[str] = []
+        for listed in re.findall(r"`([\w:]+)", removed):
+            *own_scope, last = listed.split("::")
+            scope = own_scope or scope
+            if last in scopes and not own_scope or last == member and scope == scopes:
+                return True
     return False
 
 
@@ -94,10 +100,9 @@ def check_names(folder: pathlib.Path) -> None:
 def check_node(folder: pathlib.Path) -> None:
     [record] = map(pathlib.Path, released(folder, "openapi.json", only=COMMIT).values())
     document, metrics = served(folder)
-    missing = [part for part in lost(json.loads(record.read_text()), document) if DESCRIBED_IN_PROSE not in part and IGNORED not in part]
+    missing = [path for path in lost(json.loads(record.read_text()), document) if not is_removed_from_api(path)]
     check(f"the HTTP API of {VERSION} is there", not missing, missing)
-    aliases = (folder / "sources/docs/reference/metrics.md").read_text(encoding="utf-8").partition("\n## Aliases\n")[2]
-    names = set(record.with_name("metrics.txt").read_text().split()) - set(re.findall(r"`(\w+)`", aliases))
+    names = set(record.with_name("metrics.txt").read_text().split())
     unlisted = sorted(name for name in names - set(metrics) if not is_listed_as_removed(name, "Metrics"))
     check(f"the {len(names)} metrics of {VERSION} are there", names and not unlisted, unlisted)
 
@@ -105,7 +110,7 @@ def check_node(folder: pathlib.Path) -> None:
 def main() -> None:
     with workspace("coterie-interfaces-") as name:
         folder = pathlib.Path(name)
-        export(folder / "sources", "include", "docs/reference/metrics.md")
+        export(folder / "sources", "include")
         check_names(folder)
         if COMMIT in os.environ.get("COTERIE_RELEASED", ""):
             check_node(folder)

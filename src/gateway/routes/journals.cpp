@@ -71,7 +71,6 @@ void append_batch(exchange& x) {
 }
 
 void append(exchange& x) {
-  if (x.is_batch()) return append_batch(x);
   std::vector<machine::journal_item> items;
   items.push_back({x.query.text("type"), std::move(x.asked.body)});
   append_items(x, std::move(items));
@@ -246,7 +245,7 @@ std::span<const route> journal_routes() {
   static constexpr route rows[] = {
       {.method = "POST", .path = "journals/", .needs = role::write, .serve = append,
        .help = "Append one entry to a journal. The body is its message. For a list, use `journal-batches`.",
-       .options = "type batch lock fence resent_after Idempotency-Key", .body = "bytes journal_batch", .answer = "added",
+       .options = "type lock fence resent_after Idempotency-Key", .body = "bytes", .answer = "added",
        .status = 201, .most_body = most_batch_bytes, .session = session_use::optional},
       {.method = "POST", .path = "journal-batches/", .needs = role::write, .serve = append_batch,
        .help = "Append a list of entries to a journal atomically.",

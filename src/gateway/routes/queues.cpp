@@ -34,10 +34,6 @@ machine::queue_item single_item(exchange& x) {
 
 /// The key of the request is one for each entry that has none.
 std::vector<machine::queue_item> batch_of(const exchange& x) {
-  for (const auto& f : render::queue_item_fields)
-    if (x.query.has(f.key))
-      refuse(errc::bad_argument,
-             fmt::format("the query parameter '{}' cannot be combined with batch=true: set it on each entry", f.key));
   std::vector<machine::queue_item> all;
   for (const auto& e : queue_entries_in(x.body("queue_batch"), "entries", "new_queue_entry")) {
     auto& item = all.emplace_back(queue_item_in(x, e));
@@ -84,7 +80,7 @@ void add_queue_items(exchange& x, std::vector<machine::queue_item> items) {
 }
 
 void add_batch(exchange& x) { add_queue_items(x, batch_of(x)); }
-void add_entries(exchange& x) { x.is_batch() ? add_batch(x) : add_queue_items(x, {single_item(x)}); }
+void add_entry(exchange& x) { add_queue_items(x, {single_item(x)}); }
 
 void set_queue(exchange& x) {
   if (x.asked.body.empty())
@@ -158,11 +154,11 @@ std::span<const route> queue_routes() {
        .help = "List all queues.", .answer = "queue_list"},
       {.method = "GET", .path = "queues/", .needs = role::read, .serve = show_queue,
        .help = "Get a queue's statistics and options.", .answer = "queue"},
-      {.method = "POST", .path = "queues/", .needs = role::write, .serve = add_entries,
+      {.method = "POST", .path = "queues/", .needs = role::write, .serve = add_entry,
        .help = "Add one entry to a queue. The body is its message. For a list, use `queue-batches`.",
-       .options = "type group priority delay_ms not_before expires_ms handler_timeout_ms attempts binary batch resent_after "
+       .options = "type group priority delay_ms not_before expires_ms handler_timeout_ms attempts binary resent_after "
                   "Idempotency-Key Traceparent Tracestate",
-       .body = "bytes queue_batch", .answer = "added", .status = 201, .most_body = most_batch_bytes,
+       .body = "bytes", .answer = "added", .status = 201, .most_body = most_batch_bytes,
        .session = session_use::optional},
       {.method = "POST", .path = "queue-batches/", .needs = role::write, .serve = add_batch,
        .help = "Add a list of entries to a queue atomically.",

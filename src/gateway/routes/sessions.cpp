@@ -117,7 +117,6 @@ void poll_session(exchange& x) {
   x.ask(std::move(poll), [&x](const wire::client_state& s) {
     auto j = json_of_state(x, s);
     j["tickets"] = tickets_of(s.deliveries);
-    j["ends_overdue_work"] = true;  // Without this, the TypeScript client of 1.3.0 ends runs that still execute.
     auto& work = j["work"] = json::array();
     for (const auto& [runner, run, params] : s.runs) {
       if (!run.removed) revoke_unless_reached(x, runner);

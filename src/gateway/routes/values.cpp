@@ -178,7 +178,6 @@ void remove_value(exchange& x) {
                           : change_value(x, std::nullopt);
 }
 
-/// This is a header because a 1.3.0 node ignores it, whereas it would refuse an unknown field.
 bool fails_on_duplicates(const request& r) {
   const auto value = r.if_duplicate.value_or("skip");
   if (value != "fail" && value != "skip") refuse(errc::bad_argument, "Coterie-If-Duplicate must be fail or skip");

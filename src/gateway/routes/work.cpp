@@ -20,12 +20,11 @@ std::pair<std::string_view, std::uint64_t> parts_of_ticket(std::string_view tick
   return {ticket.substr(0, dot), *n};
 }
 
-/// `again`, `failed` and `back` are the names that the clients of 1.3.0 send.
 work_result::kind result_kind_named(std::string_view name) {
   if (name == "done") return work_result::kind::done;
-  if (name == "retry" || name == "again") return work_result::kind::retry;
-  if (name == "reject" || name == "failed") return work_result::kind::reject;
-  if (name == "requeue" || name == "back") return work_result::kind::requeue;
+  if (name == "retry") return work_result::kind::retry;
+  if (name == "reject") return work_result::kind::reject;
+  if (name == "requeue") return work_result::kind::requeue;
   if (name == "postpone") return work_result::kind::postpone;
   if (name == "lost") return work_result::kind::lost;
   refuse(errc::bad_argument,

@@ -168,7 +168,6 @@ class answerer final : public work {
   bool is_ended_ = false;
 };
 
-/// This is a header because a 1.3.0 node ignores it, whereas it would refuse an unknown parameter.
 wire::on_gap gap_rule_in(const request& r) {
   const auto value = r.gaps.value_or("skip");
   if (value != "acknowledge" && value != "skip") refuse(errc::bad_argument, "Coterie-Gaps must be acknowledge or skip");

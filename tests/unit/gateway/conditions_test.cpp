@@ -100,12 +100,12 @@ TEST_CASE_METHOD(token_holder, "api: a wait ends when its token is removed, expi
   CHECK(s.hub->exchanges.empty());
 }
 
-TEST_CASE("api: the media type of a batch implies batch=true, and plain JSON is a message") {
-  const auto message_of = [](std::string_view header) {
-    stage s;
-    const player c(s, with_header("POST /v1/queues/q", header, R"({"entries":[{"message":"m"}]})"));
-    return s.asked<wire::add_entries>().items.at(0).message;
-  };
-  CHECK(message_of("Content-Type: application/vnd.coterie.batch+json") == "m");
-  CHECK(message_of("Content-Type: application/json") == R"({"entries":[{"message":"m"}]})");
+TEST_CASE("api: a list is a single message as plain JSON, and is refused with the media type of a batch") {
+  const std::string list = R"({"entries":[{"message":"m"}]})";
+  stage s;
+  const player refused(s, with_header("POST /v1/queues/q", "Content-Type: application/vnd.coterie.batch+json", list));
+  CHECK(refused.has("send the list to queue-batches"));
+  CHECK(s.last<wire::add_entries>() == 0);
+  const player plain(s, with_header("POST /v1/queues/q", "Content-Type: application/json", list));
+  CHECK(s.asked<wire::add_entries>().items.at(0).message == list);
 }

@@ -335,18 +335,17 @@ TEST_CASE("api: an interrupted run is cut off, and only an unstarted one is hand
   using enum machine::outcome;
   CHECK(report(R"({"ticket":"w0-1.1","what":"lost"})") == std::tuple(1U, aborted, true));
   const player enough(s, result_for(0));
-  CHECK(report(R"({"ticket":"w0-1.2","what":"back","message":"closing"})") == std::tuple(2U, unavailable, false));
-  CHECK(report(R"({"ticket":"w0-1.3","what":"back","message_hex":"41"})") == std::tuple(3U, unavailable, false));
+  CHECK(report(R"({"ticket":"w0-1.2","what":"requeue","message":"closing"})") == std::tuple(2U, unavailable, false));
+  CHECK(report(R"({"ticket":"w0-1.3","what":"requeue"})") == std::tuple(3U, unavailable, false));
   CHECK(report(R"({"ticket":"w0-1.4","what":"requeue","message_hex":"41"})") == std::tuple(4U, unavailable, false));
   CHECK(report(R"({"ticket":"w0-1.5","what":"retry"})") == std::tuple(5U, failed, false));
   CHECK(report(R"({"ticket":"w0-1.6","what":"reject"})") == std::tuple(6U, failed, false));
 }
 
-TEST_CASE("api: the standard and the released outcome names have the same effect on a queue entry") {
+TEST_CASE("api: each outcome name has its effect on a queue entry") {
   using enum machine::work_outcome;
   const std::map<std::string, machine::work_outcome> outcomes{
-      {"done", done},      {"retry", failed},        {"again", failed},     {"reject", refused},
-      {"failed", refused}, {"requeue", handed_back}, {"back", handed_back}, {"lost", lost}};
+      {"done", done}, {"retry", failed}, {"reject", refused}, {"requeue", handed_back}, {"lost", lost}};
   for (const auto& outcome : outcomes) {
     CAPTURE(outcome.first);
     stage s;
@@ -421,7 +420,7 @@ TEST_CASE("api: the view of a list is closed though its client went before the f
 TEST_CASE("api: a JSON string ends at its first quote that is not escaped") {
   const auto message_of = [](std::string_view literal) {
     stage s;
-    const player c(s, asking("POST /v1/queues/q?batch=true",
+    const player c(s, asking("POST /v1/queue-batches/q",
                              fmt::format(R"({{"entries":[{{"type":{},"message":"a  b"}}]}})", literal)));
     if (s.last<wire::add_entries>() == 0) return std::string("refused");
     const auto& item = s.asked<wire::add_entries>().items.at(0);

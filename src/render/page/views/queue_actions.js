@@ -42,7 +42,7 @@ function addEntry(queue, {type, group, priority, message, binary, handler_timeou
     async submit(values) {
       const entry = {message: withLineEndings(editor.value, message ?? ''), type: values.type, group: values.group,
         priority: values.priority ? +values.priority : undefined, delay_ms: values.delay * 1000, binary, handler_timeout_ms, attempts};
-      const {ids: [id]} = await request('POST', 'queues', {name: queue, batch: true}, {body: {entries: [entry]}});
+      const {ids: [id]} = await request('POST', 'queue-batches', {name: queue}, {body: {entries: [entry]}});
       return h('a', {href: href('entry', queue, {id})}, `Entry ${id} added`);
     },
   });
