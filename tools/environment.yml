@@ -11,7 +11,7 @@ dependencies:
   - meson=1
   - ninja
   - pkg-config
-  - cmake # Meson finds some libraries through their CMake files
+  - cmake=4 # Meson finds some libraries through their CMake files
   - asio=1
   - capnproto=1
   - catch2=3

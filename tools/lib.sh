@@ -29,11 +29,10 @@ release_options=(-Dbuildtype=release -Doptimization=2 "-Dwerror=$werror")
 first_options=()
 [ -f "$build/build.ninja" ] || first_options=(-Dbuildtype=release -Doptimization=1 "-Dwerror=$werror")
 
-# The programs and libraries that the tools need, as Debian names them.
-command_packages=(g++ meson ninja-build pkg-config capnproto)
-# The code of these libraries is compiled into the programs, so the tarball includes their licences.
-header_packages=(libexpected-dev libxxhash-dev libasio-dev libcli11-dev libtomlplusplus-dev nlohmann-json3-dev "$boost_package")
-library_packages=("${header_packages[@]}" libcapnp-dev libfmt-dev librocksdb-dev libssl-dev prometheus-cpp-dev libjemalloc-dev)
+# The programs and libraries that the tools need, as Debian names them. Debian's own compiler is too old.
+command_packages=(meson ninja-build pkg-config capnproto)
+library_packages=(libexpected-dev libxxhash-dev libasio-dev libcli11-dev libtomlplusplus-dev nlohmann-json3-dev "$boost_package"
+  libcapnp-dev libfmt-dev librocksdb-dev libssl-dev prometheus-cpp-dev libjemalloc-dev)
 build_packages=("${command_packages[@]}" "${library_packages[@]}" tzdata)
 # Without dpkg-dev, Meson installs to lib64, where Debian does not look.
 ! command -v apt-get >/dev/null || build_packages+=(dpkg-dev ccache)
@@ -45,7 +44,7 @@ wheel_packages=(python3-pip python3-setuptools python3-wheel)
 jar_packages=(libcaffeine-java libspring-context-java junit5)
 command -v javac >/dev/null || jar_packages+=(default-jdk-headless)
 # Without these some tests are skipped.
-more_test_packages=("${wheel_packages[@]}" "${jar_packages[@]}" buildah checkstyle chromium cmake fish
+more_test_packages=("${wheel_packages[@]}" "${jar_packages[@]}" buildah checkstyle chromium fish
   libfelix-framework-java libh2-java python3-kubernetes python3-yaml zsh libmimalloc-dev libgoogle-perftools-dev mkdocs doxygen
   python3-gevent python3-freezegun python3-gunicorn python3-django python3-pytest python3-venv python3-fastapi python3-uvicorn
   python3-httpx python3-sentry-sdk sudo supervisor golang-go patchelf)

@@ -9,13 +9,17 @@ environment_manager() {
   for name in micromamba mamba "${MAMBA_EXE-}" conda "${CONDA_EXE-}"; do type -P "$name" && return; done
 }
 
+install_from_conda_forge() { # PREFIX PACKAGES...
+  "$(environment_manager)" create --yes --prefix "$1" --override-channels --channel conda-forge "${@:2}"
+}
+
 has_environment() { [ -f "$1/env/environment.yml" ]; } # BUILD_DIRECTORY
 
 # The copy of environment.yml shows that the environment is complete and current.
 create_environment() { # PREFIX
-  local manager packages
+  local packages
   ! cmp -s "$root/tools/environment.yml" "$1/environment.yml" || return 0
-  manager=$(environment_manager) || {
+  environment_manager >/dev/null || {
     cat <<TEXT
 ${0##*/}: the compiler and the libraries can come from conda-forge, but that needs micromamba, mamba or conda.
 Install micromamba, which needs no root, and run tools/${0##*/} again in a new shell:
@@ -31,8 +35,8 @@ TEXT
   # The managers differ in how they read the channels of such a file, but not in these arguments.
   sed -n '/^dependencies:/,$s/^  - \([^ ]*\).*/\1/p' "$root/tools/environment.yml" | mapfile -t packages
   # The override selects the compiler's glibc, and keeps out libraries that need a newer one.
-  step "installing conda-forge's toolchain (about 300 MB)" env "CONDA_OVERRIDE_GLIBC=$oldest_glibc" "$manager" create --yes \
-    --prefix "$1" --override-channels --channel conda-forge "${packages[@]}" && cp "$root/tools/environment.yml" "$1"
+  CONDA_OVERRIDE_GLIBC=$oldest_glibc step "installing conda-forge's toolchain (about 300 MB)" \
+    install_from_conda_forge "$1" "${packages[@]}" && cp "$root/tools/environment.yml" "$1"
 }
 
 # Also sets the options for hardening and for size that conda-forge builds its own packages with.
@@ -52,17 +56,12 @@ system_has_toolchain() { # OPTIONS OF meson setup...
   return $status
 }
 
-# A Debian package must run with Debian's libstdc++, so a newer compiler that comes first on the PATH cannot build it.
-debian_compiler=/usr/bin/g++
-
-has_debian_compiler() { # BUILD_DIRECTORY
-  [[ $(readelf -p .comment "$1/src/libcoterie_base.a") == *") $($debian_compiler -dumpfullversion)"* ]]
-}
-
-build_for_debian() { # OPTIMIZATION: builds the installed files in build/debian
-  local options=("${release_options[@]/optimization=2/optimization=$1}" -Dtests=disabled -Dmerged=true)
-  CXX="$(command -v ccache) $debian_compiler" configure "$build/debian" "${options[@]}" &&
-    compile "$build/debian" "for Debian" installed
+has_compiler() {
+  local compiler=${CXX:-c++} version
+  $compiler -std=c++20 -fsyntax-only -xc++ "$root/include/coterie/abi.hpp" >>"$log" 2>&1 && return
+  version=$($compiler -dumpversion 2>/dev/null) && version="version $version" || version=missing
+  echo "${0##*/}: coterie needs GCC 16 or later, but $compiler is $version. If you have that compiler, name it in CXX."
+  return 1
 }
 
 allow_warnings() {
@@ -70,13 +69,16 @@ allow_warnings() {
   release_options=("${release_options[@]/werror=true/werror=false}")
 }
 
-# An existing build keeps its toolchain. A new one uses the system's if Meson finds everything after apt has had its turn.
+# An existing build keeps its toolchain. A new one uses the system's if that has the compiler, and Meson finds everything else
+# after apt has had its turn.
 need_toolchain() { # -Dtests=enabled | -Dtests=disabled
   local env=$build/env packages=("${build_packages[@]}")
   [ "$1" = -Dtests=disabled ] || packages+=("${test_packages[@]}")
   if ! has_environment "$build"; then
-    need_packages "${packages[@]}" || allow_warnings
-    if [ -f "$build/build.ninja" ] || system_has_toolchain "$1"; then return 0; fi
+    if [ -f "$build/build.ninja" ] || has_compiler; then
+      need_packages "${packages[@]}" || allow_warnings
+      if [ -f "$build/build.ninja" ] || system_has_toolchain "$1"; then return 0; fi
+    fi
     create_environment "$env" || return
   fi
   allow_warnings

@@ -50,7 +50,7 @@ def run_readme_program(c):
     source = source.replace('.set("name", "shop")', '.set("name", "shop").set("insecure", true)')
     ports = dict(zip("1234", [*c.ports.values(), *free_ports(1)]))
     (c.folder / "shop.cpp").write_text(re.sub(r":745(\d)", lambda found: f":{ports[found[1]]}", source))
-    subprocess.run([*COMPILER, "-std=c++20", "shop.cpp", "-o", "order", f"-I{ROOT}/include", LIBRARY, f"-Wl,-rpath,{LIBRARY.parent}",
+    subprocess.run([*COMPILER, "shop.cpp", "-o", "order", f"-I{ROOT}/include", LIBRARY, f"-Wl,-rpath,{LIBRARY.parent}",
                     f"-Wl,-rpath-link,{LIBRARY.parent}"], cwd=c.folder, check=True)
     output = subprocess.check_output([EMULATOR, "./order"], cwd=c.folder, text=True, timeout=2 * TIMEOUT)
     same("the README's program runs on ARM64", output, "order 1 is confirmed\n")

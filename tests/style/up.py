@@ -11,6 +11,7 @@ APT = {"dpkg-query": "exit 1", "sudo": 'exec "$@"', "apt-get": 'echo apt >>"$TOP
 FAILING_APT = {**APT, "apt-get": APT["apt-get"] + "; exit 100"}
 MESON = {"meson": 'case $2 in */build) : >"$2/build.ninja";; esac',
          "ninja": 'echo "${0#"$TOP"/}" $PREFIX $CONDA_PREFIX >>"$TOP/calls"; exit 1'}
+OLD_GCC = {"c++": '[ "$1" = -dumpversion ] && echo 12'}
 FAILING_MESON = {"meson": "echo meson.build:1: ERROR: coterie needs rocksdb; exit 1"}
 MANAGER = 'echo "${0##*/}" >>"$TOP/calls"; mkdir -p "$4"; cp -r "$TOP/conda" "$4/bin"'
 SYSTEM, CONDA = "bin/ninja", "build/env/bin/ninja"
@@ -28,7 +29,7 @@ def install(folder, programs):
 def clone(suffix=""):
     """Yields a function that runs a tool on a machine with these programs, and returns the recorded calls and the output."""
     def run(programs, tool="up", **variables):
-        install(top / "bin", programs)
+        install(top / "bin", {"c++": "", **programs})
         for name in BASICS:
             (top / "bin" / name).symlink_to(shutil.which(name))
         (top / "calls").write_text("")
@@ -51,6 +52,7 @@ for tool in ("up", "test"):
         ({**APT, **MESON, "micromamba": MANAGER}, ["apt", SYSTEM]),
         ({**FAILING_APT, **MESON, "micromamba": MANAGER}, ["apt", SYSTEM]),
         ({**FAILING_APT, **FAILING_MESON, "conda": MANAGER, "micromamba": MANAGER}, ["apt", "micromamba", CONDA]),
+        ({**APT, **MESON, **OLD_GCC, "micromamba": MANAGER}, ["micromamba", CONDA]),
         ({"mamba": MANAGER}, ["mamba", CONDA]),
         ({"conda": MANAGER}, ["conda", CONDA]),
     ]:
@@ -60,6 +62,12 @@ for tool in ("up", "test"):
     with clone() as run:
         output = run(FAILING_MESON, tool)[1]
         assert "coterie needs rocksdb" in output and "Install micromamba" in "".join(output.splitlines()[-4:]), output
+    with clone() as run:
+        calls, output = run({**APT, **MESON, **OLD_GCC}, tool)
+        assert not calls and "needs GCC 16 or later, but c++ is version 12" in output and "Install micromamba" in output, (calls, output)
+
+with clone() as run:
+    assert run({**APT, **MESON, **OLD_GCC, "g++-16": ""}, CXX="g++-16")[0] == ["apt", SYSTEM]
 
 # A failed download is repeated, and an existing build keeps its toolchain.
 with clone() as run:
@@ -83,4 +91,4 @@ with clone(" copy") as run:
 with clone() as run:
     run({**MESON, "ninja": 'mkdir "$TOP/build/env"; exit 1'})
     assert run({**MESON, "ninja": 'test -d "$TOP/build/env" && echo kept >>"$TOP/calls"; exit 1'})[0] == ["kept"]
-print("20 passed, 0 failed")
+print("25 passed, 0 failed")
