@@ -130,11 +130,12 @@ if have_libcoterie
   meson.override_dependency('coterie', coterie_dep)
 
   # The public headers need std only, so a host needs none of our libraries' headers or .pc files.
+  # A C++ host loads libstdc++ before libcoterie does. The rpath lets it find the one that the Debian package brings.
   import('pkgconfig').generate(
     name: 'coterie',
     filebase: 'coterie',
     description: 'An embeddable runtime that turns identical processes into one cluster',
-    libraries: ['-L${libdir}', '-lcoterie'],
+    libraries: ['-L${libdir}', '-lcoterie', '-Wl,-rpath,${libdir}' / private_directory],
     extra_cflags: ['-pthread'] + abi_arguments,
   )
   up = []
@@ -144,6 +145,7 @@ if have_libcoterie
   cmake_words = {
     'version': meson.project_version(),
     'soname': 'libcoterie.so.' + soversion,
+    'private_directory': private_directory,
     'options': ';'.join(abi_arguments),
     'include': '/'.join(up) / get_option('includedir'),
   }

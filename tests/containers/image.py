@@ -7,40 +7,14 @@ import contextlib
 import json
 import os
 import pathlib
-import re
 import shlex
 import signal
 import subprocess
 
-from installed import DEBIAN_BUILD, clean_root, must
+from installed import clean_root, debian_packages, must
 from nodes import eventually
 
-PROGRAM = DEBIAN_BUILD / "tools/coterie/coterie"
 PACKAGING = pathlib.Path(__file__).resolve().parents[2] / "tools/packaging"
-
-
-def libraries():
-    """The installed packages of each library that the command names, whether it is linked with it or opens it later."""
-    names = {n.decode() for n in re.findall(rb"(lib[\w+.-]+\.so[.\d]*)\0", PROGRAM.read_bytes())}
-    folder = must("dpkg-query", "-L", "libc6").split("/libc.so.6")[0].rsplit("/", 1)[1]
-    found = subprocess.run(["dpkg-query", "-S", *(f"*/{folder}/{n}" for n in names)], capture_output=True, text=True, check=False).stdout
-    return sorted({line.split(":")[0] for line in found.splitlines()})
-
-
-def pack(folder, needs):
-    """Of the Debian package what the image takes. tools/package would need the whole build, and installed.py tests it."""
-    tree = folder / "package"
-    for name in ("DEBIAN", "usr/bin", "etc/coterie", "usr/share/doc/coterie"):
-        (tree / name).mkdir(parents=True)
-    must("strip", "-o", tree / "usr/bin/coterie", PROGRAM)
-    must("install", "-m", "755", PACKAGING / "debian/coterie.postinst", tree / "DEBIAN/postinst")
-    must("cp", PACKAGING / "debian/copyright", tree / "usr/share/doc/coterie")
-    (tree / "etc/coterie/coterie.toml").write_text(must(PROGRAM, "config", "--sample"))
-    (tree / "DEBIAN/control").write_text(
-        f"Package: coterie\nVersion: 0\nArchitecture: all\nMaintainer: coterie\nDepends: {', '.join(needs)}\nDescription: coterie\n")
-    (folder / "packages").mkdir()
-    must("dpkg-deb", "-Znone", "--build", tree, folder / "packages")
-    return folder / "packages"
 
 
 class image:
@@ -68,7 +42,7 @@ class image:
 
 
 def node_image(folder):
-    needs = ["adduser", "tzdata", *libraries()]
+    packages, needs = debian_packages(folder.with_name("packages"))
     made = image(folder, ["apt", *needs])
     # As in Debian's own image: no manuals, but the licences.
     for package in must("dpkg-query", "--root", made.base, "-W", "-f", "${Package} ").split():
@@ -76,7 +50,7 @@ def node_image(folder):
         licence.parent.mkdir(parents=True, exist_ok=True)
         own = pathlib.Path("/") / licence.relative_to(made.base)
         licence.write_bytes(own.read_bytes() if own.exists() else b"")
-    return made.build("--file", PACKAGING / "Dockerfile", pack(folder, needs))
+    return made.build("--file", PACKAGING / "Dockerfile", packages[0].parent)
 
 
 def worker_image(folder):

@@ -5,7 +5,6 @@ usage: COTERIE=path/to/coterie [COTERIE_RELEASED=ARCHIVES] [DEBIAN_ROOT=DIRECTOR
 
 The pages are docs/how-to/deploy-an-application.md and managed-node-runbook.md. If COTERIE_RELEASED names the newest release, the
 machines start with its program, and are upgraded. machines.py says how they are isolated.
-If COTERIE was not built with Debian's compiler, COTERIE_DEBIAN_BUILD must name a build that was. tools/test sets it.
 """
 
 import contextlib
@@ -27,7 +26,6 @@ sys.dont_write_bytecode = True
 sys.path.insert(1, str(ROOT / "tests/integration"))
 
 import machines  # noqa: E402
-from installed import DEBIAN_BUILD  # noqa: E402
 from machines import TIMEOUT, Failure, call  # noqa: E402
 from managed_apps import install  # noqa: E402
 from nodes import COTERIE, check, eventually, finish, same, skip  # noqa: E402
@@ -35,7 +33,6 @@ from released import COMMIT, released  # noqa: E402
 
 T = TypeVar("T")
 
-NEW_PROGRAM = str(DEBIAN_BUILD / "tools/coterie/coterie")
 DATA = "/var/lib/shop/node"
 SETTINGS = "/etc/shop/coterie.toml"
 PROGRAM = "/srv/shop/venv/bin/coterie"
@@ -90,9 +87,10 @@ class Shop(machines.Machine):
 
     def install_program(self, program: str) -> None:
         for library in re.findall(r"=> (/\S+)", call("ldd", program)):
-            if not self.path(library).exists():
-                self.path(library).parent.mkdir(parents=True, exist_ok=True)
-                shutil.copy(library, self.path(library))
+            copy = self.path("/usr/local/lib") / os.path.basename(library)  # It takes precedence, as GCC's libstdc++ must.
+            if not self.path(library).exists() and not copy.exists():
+                shutil.copy(library, copy)
+        self.run("sudo ldconfig")
         install(program, self.path(PROGRAM).parent)
 
     def switch_to(self, release: str, prelude: str = "") -> None:
@@ -233,7 +231,7 @@ def roll(title: str, shops: list[Shop], change: Callable[[Shop], None], is_updat
 
 def upgrade(shops: list[Shop]) -> None:
     version = call(COTERIE, "--version").split()[1]
-    roll("a new version", shops, lambda shop: shop.install_program(NEW_PROGRAM), lambda shop: shop.ask("status").get("version") == version)
+    roll("a new version", shops, lambda shop: shop.install_program(COTERIE), lambda shop: shop.ask("status").get("version") == version)
 
 
 def change_setting(shops: list[Shop]) -> None:
@@ -364,7 +362,7 @@ def main() -> None:
     shops = [Shop(rack, f"shop{number}", number) for number in (1, 2, 3)]
     old = released(rack.folder / "released", "coterie")[COMMIT] if COMMIT in os.environ.get("COTERIE_RELEASED", "") else None
     try:
-        set_up(shops, old or NEW_PROGRAM, rack.folder)
+        set_up(shops, old or COTERIE, rack.folder)
         if old:
             upgrade(shops)
         else:

@@ -1,12 +1,11 @@
 #!/usr/bin/env python3
 """Coterie as people install it: as Debian packages in a clean root, by `meson install`, and as a subproject of their own.
 
-The root is made of this machine's own packages: those that ours depend on, and a compiler. What runs there has a network of
-its own.
+The root is made of this machine's own packages: only those that ours depend on, so it has Debian's C++ runtime and no compiler.
+What runs there has a network of its own.
 
 usage: COTERIE=build/tools/coterie/coterie installed.py [--all]
 With --all the subproject is compiled, too, and its main runs: that takes some minutes, so CI leaves it out.
-If COTERIE was not built with Debian's compiler, COTERIE_DEBIAN_BUILD must name a build that was. tools/test sets it.
 """
 
 import atexit
@@ -22,13 +21,14 @@ import subprocess
 import sys
 
 from certificates import authority
-from nodes import CLI_TIMEOUT, COTERIE, TIMEOUT, check, eventually, finish, skip, workspace
+from nodes import CLI_TIMEOUT, COTERIE, TIMEOUT, check, eventually, finish, same, skip, workspace
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(COTERIE).resolve().parents[2]
-DEBIAN_BUILD = pathlib.Path(os.environ.get("COTERIE_DEBIAN_BUILD", BUILD))
 PROGRAM = re.search(r"```cpp\n(.*?)```", (SOURCE / "docs/reference/cpp.md").read_text(), re.S)[1]
-MAJOR = subprocess.check_output([SOURCE / "tools/version"], text=True).split(".")[0]
+COMPILE, CMAKE = re.search(r"## Link an application.*?```sh\n(.*?)```.*?```cmake\n(.*?)```", (SOURCE / "docs/how-to/install.md").read_text(), re.S).groups()
+VERSION = subprocess.check_output([SOURCE / "tools/version"], text=True).strip()
+MAJOR = int(VERSION.split(".")[0])
 PACKAGES = ["coterie", "libcoterie-dev", f"libcoterie{MAJOR}"]
 USR_MERGED = ("bin", "sbin", "lib", "lib32", "lib64", "libx32")
 
@@ -107,23 +107,30 @@ class clean_root:
         return ["unshare", "--mount", "--net", "bash", "-c", script, str(self.path), f"{user}:{user}", *map(str, words)]
 
     def run(self, *words):
-        clean = {"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "LC_ALL": "C.UTF-8", "CXX": "g++"}
+        clean = {"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "LC_ALL": "C.UTF-8"}
         return run(*self.command(*words), env=clean)
 
     def files(self):
         """Without what dpkg writes about itself, caches and logs."""
         found = {str(p.relative_to(self.path)) for top in ("etc", "home", "opt", "usr", "var") for p in (self.path / top).rglob("*")}
-        return {f for f in found if not re.match(r"var/(lib/dpkg|log|cache)/|etc/(ld\.so\.cache|(passwd|group|shadow|gshadow|subuid|subgid)-?|\.pwd\.lock)$", f)}
+        return {f for f in found
+                if not re.match(r"var/(lib/dpkg|log|cache)/|etc/(ld\.so\.cache|(passwd|group|shadow|gshadow|subuid|subgid)-?|\.pwd\.lock)$", f)}
 
 
 # ---- what the packages do ---------------------------------------------------------------------------------------------
 
-def make_packages(folder):
-    fast = {**os.environ, "DPKG_DEB_COMPRESSOR_TYPE": "gzip", "DPKG_DEB_COMPRESSOR_LEVEL": "1"}
-    status, out = run(SOURCE / "tools/package", "--built", DEBIAN_BUILD, "--only", "deb", "--url", "https://example.org/coterie", folder,
-                      env=fast)
-    check("tools/package", status == 0, out)
+def debian_packages(folder):
+    """Returns the packages of the build, and the names of those that they depend on. Skips the test if the build cannot have any."""
+    if (BUILD / "env/environment.yml").exists():
+        print("the Debian packages need a build with Debian's libraries")
+        sys.exit(77)
+    must(SOURCE / "tools/package", "--built", BUILD, "--only", "deb", "--url", "https://example.org/coterie", folder,
+         env={**os.environ, "DPKG_DEB_COMPRESSOR_TYPE": "none"})
     packages = sorted(folder.glob("*.deb"))
+    return packages, {re.split(r"[ (]", d)[0] for p in packages for d in must("dpkg-deb", "-f", p, "Depends").strip().split(", ")}
+
+
+def check_packages(packages):
     check("three packages", [p.name.split("_")[0] for p in packages] == PACKAGES, packages)
     check("they name the repository", all(must("dpkg-deb", "--field", p, "Homepage") == "https://example.org/coterie\n" for p in packages))
     if shutil.which("lintian"):
@@ -131,24 +138,73 @@ def make_packages(folder):
         check("lintian has no errors", status == 0, out)
     else:
         skip("lintian", "it is not installed")
-    return packages
+    files = re.findall(r" \./(\S*[^/\s])(?: -> .*)?$", must("dpkg-deb", "--contents", packages[-1]), re.M)
+    shared = [file for file in files if not re.search(rf"coterie(-|\.so\.)?{MAJOR}\b", file)]
+    check("the library's package can be installed beside that of another soname",
+          files and not shared and not must("dpkg-deb", "--field", packages[-1], "Conflicts", "Breaks", "Replaces").strip(), shared)
 
 
-def host_programs(root, where=""):
-    """The C++ reference's program, as its reader would build it."""
+def build_for(root, script, prefix="usr"):
+    """Runs a script in the user's home, with this machine's compilers and the root's installation of coterie."""
+    pkgconfig = next(root.path.glob(f"{prefix}/lib/**/pkgconfig/coterie.pc")).parent
+    environment = {"PKG_CONFIG_PATH": str(pkgconfig), "PKG_CONFIG_SYSROOT_DIR": str(root.path), "CMAKE_PREFIX_PATH": str(root.path / prefix),
+                   "GOCACHE": str(BUILD / "tests/guest/go-cache"), "GOPROXY": "off"}
+    return run("sh", "-ec", script, cwd=root.path / "home/user", env=os.environ | environment)
+
+
+def check_host(root, what, script, command, expected="import number 1", prefix="usr"):
+    status, out = build_for(root, script, prefix)
+    if status == 0:
+        status, out = root.run("sh", "-ec", f"cd /home/user; rm -rf shop-data; {command}")
+    check(what, status == 0 and expected in out.splitlines(), out)
+
+
+def host_programs(root):
+    """The manual's programs, as its readers would build them."""
     home = root.path / "home/user"
     (home / "main.cpp").write_text(PROGRAM)
-    (home / "CMakeLists.txt").write_text("cmake_minimum_required(VERSION 3.16)\nproject(shop CXX)\nfind_package(coterie 1.3 REQUIRED)\n"
-                                         "add_executable(shop main.cpp)\ntarget_link_libraries(shop coterie::coterie)\n")
-    status, out = root.run("sh", "-c", "cd /home/user && g++ -std=c++20 main.cpp $(pkg-config --cflags --libs coterie) -o main && ./main")
-    check("the C++ reference's program, by pkg-config", status == 0 and re.search(r"^import number 1$", out, re.M), out)
-    if not shutil.which("cmake"):
-        return skip("cmake", "it is not installed")
-    status, out = root.run("sh", "-c", "cd /home/user && rm -rf shop-data && cmake -S . -B cmake && cmake --build cmake && cmake/shop")
-    check("and by CMake's find_package", status == 0 and re.search(r"^import number 1$", out, re.M), out)
+    shutil.copy(SOURCE / "docs/examples/c_host.c", home)
+    shutil.copytree(SOURCE / "tests/guest/shipped", home / "go")
+    check_host(root, "the C++ reference's program runs", COMPILE, "./a.out")
+    check_host(root, "a C program runs without an rpath", "cc c_host.c $(pkg-config --cflags --libs-only-L coterie) -lcoterie -o c_host",
+               "./c_host shop-data", "welcome: ann")
+    if shutil.which("go"):
+        check_host(root, "a Go program runs", "cd go; go build -o shop",
+                   "COTERIE_NODE_DATA=shop-data COTERIE_NODE_BIND=127.0.0.1:0 COTERIE_NODE_BOOTSTRAP=single go/shop", "start 1")
+    else:
+        skip("a Go program", "it needs go")
+    if shutil.which("cmake") and [int(n) for n in re.findall(r"\d+", must("cmake", "--version"))] >= [4, 4]:
+        with_cmake(root)
+    else:
+        skip("find_package", "it needs CMake 4.4")
+
+
+def with_cmake(root):
+    home = root.path / "home/user"
+    (home / "CMakeLists.txt").write_text(CMAKE)
     package = next(root.path.glob("usr/lib/*/cmake/coterie")).relative_to(root.path / "usr")
-    status, out = root.run("sh", "-c", f"cd /home/user && cmake -S . -B by-link -Dcoterie_DIR=/{package}")
-    check("also when CMake comes by the link /lib", status == 0, out)
+    check_host(root, "the manual's CMake project runs", "cmake -S . -B cmake; cmake --build cmake", "cmake/shop")
+    requests = {"1.3": 1, VERSION: 1, f"{MAJOR + 1}": 0, f"1.3...<{MAJOR + 1}": 1, f"1.3...{VERSION}": 1, f"1.3...<{VERSION}": 0,
+                f"1.3...{MAJOR - 1}.9": 0, f"{MAJOR + 1}...{MAJOR + 2}": 0}
+    (home / "CMakeLists.txt").write_text(CMAKE + "".join(
+        f'find_package(coterie {request} QUIET)\nmessage("request {request} ${{coterie_FOUND}}")\n' for request in requests))
+    status, out = build_for(root, f"cmake -S . -B cmake -Dcoterie_DIR={root.path / package}")
+    check("CMake also finds the package through the link /lib", status == 0, out)
+    same("find_package accepts older versions, and ranges that include this one",
+         {request: int(found) for request, found in re.findall(r"^request (\S+) (\d)$", out, re.M)}, requests)
+
+
+def private_runtime(root):
+    """An older libstdc++ could hang a program, so the loader must refuse it. Only that of GCC 16 and later has GLIBCXX_3.4.35."""
+    files = [root.path / "usr/bin/coterie", *root.path.glob("usr/lib/*/libcoterie.so.*.*")]
+    for file in files:
+        needed = re.findall(r"Name: GLIBCXX_3\.4\.(\d+)", must("readelf", "--version-info", file))
+        check(f"{file.name} needs the shared libstdc++ of GCC 16", max(map(int, needed), default=0) >= 35, needed)
+    debian = next(root.path.glob("usr/lib/*-linux-*/libstdc++.so.6")).relative_to(root.path)
+    status, out = root.run("env", "--chdir=/home/user", f"LD_PRELOAD=/{debian}", "./c_host")
+    check("the loader refuses a program that has loaded Debian's libstdc++", status != 0 and re.search(r"GLIBCXX_3\.4\.35' not found", out), out)
+    for name in (PACKAGES[0], PACKAGES[-1]):
+        check(f"{name} has the licence of libstdc++", "GCC RUNTIME LIBRARY EXCEPTION" in (root.path / f"usr/share/doc/{name}/copyright").read_text())
 
 
 class service:
@@ -243,47 +299,6 @@ def as_service(root):
         file.unlink()
 
 
-def packages_of_1_3(folder: pathlib.Path, library: pathlib.Path) -> None:
-    """Builds stand-ins for the packages of 1.3.0, with their paths and dependencies. Each file contains only its package's name.
-
-    Built on this machine, that release's private libraries would have the same names as those in the package `library`.
-    """
-    contents = [pathlib.Path(name) for name in re.findall(r" \./(\S*[^/\s])$", must("dpkg-deb", "--contents", library), re.M)]
-    lib = next(path.parent for path in contents if path.name.startswith("libcoterie.so."))
-    private = [f"{lib}/coterie/{path.name}" for path in contents if path.parent.parent == lib]
-    check("the library's package has private libraries", private, contents)
-    for name, fields, files, links in (
-            ("coterie", "", ["usr/bin/coterie"], {}),
-            ("libcoterie1", "Multi-Arch: same\n", [f"{lib}/libcoterie.so.1.3.0", *private], {"libcoterie.so.1": "libcoterie.so.1.3.0"}),
-            ("libcoterie-dev", "Multi-Arch: same\nDepends: libcoterie1 (= 1.3.0-1)\n",
-             ["usr/include/coterie/coterie.hpp", f"{lib}/pkgconfig/coterie.pc"], {"libcoterie.so": "libcoterie.so.1"})):
-        tree = folder / name
-        for file in ("DEBIAN/control", f"usr/share/doc/{name}/copyright", *files):
-            (tree / file).parent.mkdir(parents=True, exist_ok=True)
-            (tree / file).write_text(name)
-        for link, target in links.items():
-            (tree / lib / link).symlink_to(target)
-        shared = must("dpkg-deb", "--field", library, "Architecture", "Maintainer")
-        (tree / "DEBIAN/control").write_text(f"Package: {name}\nVersion: 1.3.0-1\n{shared}{fields}Description: stand-in\n")
-        must("dpkg-deb", "-Znone", "--build", tree, folder)
-
-
-def beside_first_soname(root: clean_root, library: pathlib.Path) -> None:
-    """Upgrades `coterie` and `libcoterie-dev` from 1.3.0, while libcoterie1 stays for the applications that were built with it."""
-    packages_of_1_3(root.path / "root/1.3.0", library)
-    status, out = root.run("sh", "-c", "dpkg -i /root/1.3.0/*.deb && dpkg -i /root/*.deb && coterie --version")
-    check("the packages upgrade those of 1.3.0", status == 0 and f"coterie {MAJOR}." in out, out)
-    old = [path for name in root.run("dpkg", "--listfiles", "libcoterie1")[1].split() if (path := root.path / name.lstrip("/")).is_file()]
-    check("libcoterie1 keeps its files", len(old) > 3 and all(path.read_bytes() == b"libcoterie1" for path in old), old)
-    # The loader would fail on any of the stand-in's files.
-    status, out = root.run("sh", "-c", "cd /home/user && g++ -std=c++20 main.cpp $(pkg-config --cflags --libs coterie) -o new && ./new && ldd new")
-    check("a rebuilt program loads only the new libraries", status == 0 and f"libcoterie.so.{MAJOR} => " in out, out)
-    status, out = root.run("sh", "-c", "dpkg --purge libcoterie1 && cd /home/user && rm -r shop-data && ./new && rm -r shop-data")
-    check("it still runs without libcoterie1", status == 0, out)
-    status, out = root.run("dpkg", "--purge", *PACKAGES)
-    check("the upgraded packages can be purged", status == 0, out)
-
-
 # ---- what the command says of itself ----------------------------------------------------------------------------------
 
 def told(path=()):
@@ -322,15 +337,14 @@ def pages(root):
 # ---- without packages ---------------------------------------------------------------------------------------------------
 
 def installed_by_meson(root):
-    """To /usr/local, and to a home."""
-    must("meson", "install", "-C", DEBIAN_BUILD, "--no-rebuild", "--quiet", "--destdir", root.path / "tree")
+    """To /usr/local, and to a home. Such an installation uses the compiler's libstdc++, so the root gets that."""
+    shutil.copy(re.search(r"libstdc\+\+\S* => (\S+)", must("ldd", COTERIE))[1], next(root.path.glob("usr/lib/*-linux-*/libstdc++.so.6")))
+    must("meson", "install", "-C", BUILD, "--no-rebuild", "--quiet", "--destdir", root.path / "tree")
     prefix = next(p.parent.parent for p in (root.path / "tree").rglob("bin/coterie"))
     shutil.copytree(prefix, root.path / "usr/local", symlinks=True, dirs_exist_ok=True)
     status, out = root.run("coterie", "--version")
     check("meson install: the command starts", status == 0 and out.startswith("coterie "), out)
-    script = "ldconfig && cd /home/user && g++ -std=c++20 main.cpp $(pkg-config --cflags --libs coterie) -o local && ./local"
-    status, out = root.run("sh", "-c", script)
-    check("and programs are built with what is there", status == 0 and "import number 1" in out, out)
+    check_host(root, "and programs are built with what is there", COMPILE, "ldconfig; ./a.out", prefix="usr/local")
     (root.path / "usr/local").rename(root.path / "home/user/.local")
     status, out = root.run("/home/user/.local/bin/coterie", "--version")
     check("it starts in a home, too", status == 0 and out.startswith("coterie "), out)
@@ -394,9 +408,13 @@ def main():
     with workspace("coterie-package-") as name:
         folder = pathlib.Path(name)
         folder.chmod(0o755)
-        packages = make_packages(folder / "packages")
-        needed = [re.split(r"[ (]", d)[0] for p in packages for d in must("dpkg-deb", "-f", p, "Depends").strip().split(", ")]
-        root = clean_root(folder / "root", [*needed, "g++", "pkg-config", "make", "cmake"])
+        packages, needed = debian_packages(folder / "packages")
+        check_packages(packages)
+        root = clean_root(folder / "root", needed)
+        # Programs are built outside, so their rpath has the root's own path.
+        inside = root.path / root.path.relative_to("/")
+        inside.parent.mkdir(parents=True, exist_ok=True)
+        inside.symlink_to(os.path.relpath(root.path, inside.parent))
         before = root.files()
         for package in packages:
             shutil.copy(package, root.path / "root")
@@ -406,10 +424,11 @@ def main():
         status, out = root.run("coterie", "--version")
         check("the command runs", status == 0 and out.startswith("coterie "), out)
         files = [root.path / "usr/bin/coterie", *root.path.glob("usr/lib/*/libcoterie.so.*.*")]
-        told = [f.name for f in files if any(bytes(place) + b"/" in f.read_bytes() for place in (SOURCE, DEBIAN_BUILD))]
+        told = [f.name for f in files if any(bytes(place) + b"/" in f.read_bytes() for place in (SOURCE, BUILD))]
         check("programs don't tell where they were built", len(files) == 2 and not told, told)
         pages(root)
         host_programs(root)
+        private_runtime(root)
         as_service(root)
 
         (root.path / "etc/coterie/coterie.toml").open("a").write("# mine\n")
@@ -424,7 +443,6 @@ def main():
         left = root.files() - before
         check("a purge leaves nothing", status == 0 and not left and "coterie" not in (root.path / "etc/passwd").read_text(), left or out)
         (root.path / "home/user/main.cpp").write_text(PROGRAM)
-        beside_first_soname(root, packages[-1])
         installed_by_meson(root)
         as_subproject(folder)
     finish()

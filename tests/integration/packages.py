@@ -2,7 +2,7 @@
 """Installs and runs the tarball and the clients' packages as an unprivileged user, each in a clean root without a compiler or a network.
 
 package_users has the programs that run there. installed.py tests the Debian packages, and program_packages.py the details of the wrappers.
-With micromamba, it compiles the build for glibc 2.28, and also runs it in a root that has only that glibc.
+It compiles the build for glibc 2.28, and also runs it in a root that has only that glibc.
 
 usage: CXX=c++ PYTHONPATH=tests/integration COTERIE=build/tools/coterie/coterie packages.py [DIRECTORY]
 With DIRECTORY, it tests the packages there instead of running tools/package. They must have been built with --url.
@@ -19,7 +19,7 @@ import tarfile
 import zipfile
 from xml.etree import ElementTree
 
-from installed import BUILD, DEBIAN_BUILD, SOURCE, clean_root, must, run
+from installed import BUILD, SOURCE, clean_root, must, run
 from nodes import COTERIE, check, finish, same, skip, workspace
 
 sys.path.append(str(SOURCE / "tests/clients"))
@@ -37,7 +37,6 @@ JARS = {f"coterie-{name}-{VERSION}": main_class for name, main_class in (
     ("spring", "coterie/spring/CoterieCacheManager"), ("testing", "coterie/testing/LocalCluster"))}
 NPM_BIN = f"coterie-bin-linux-{'x64' if os.uname().machine == 'x86_64' else 'arm64'}-{VERSION}.tgz"
 JAR_BIN = f"coterie-bin-linux-{os.uname().machine}-{VERSION}"
-PORTABLE = shutil.which("micromamba") is not None
 PNPM = "pnpm@12.31.0"
 ENVIRONMENT = {"PATH": "/home/user/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/home/user", "LC_ALL": "C.UTF-8", "COTERIE_DEVELOPMENT": "1"}
 
@@ -87,7 +86,7 @@ def check_usage_errors(folder):
 
 
 def platform_wheel(packages: pathlib.Path) -> pathlib.Path:
-    return next(packages.glob(f"coterie_bin-{VERSION}-py3-none-manylinux_2_{'28' if PORTABLE else '*'}_{os.uname().machine}.whl"))
+    return packages / f"coterie_bin-{VERSION}-py3-none-manylinux_2_28_{os.uname().machine}.whl"
 
 
 def check_checksums(packages):
@@ -115,7 +114,7 @@ def check_tarball(folder, packages):
                 "coterie bench cache --entries 100 --threads 1 --rounds 1 --lasts 1ms >out 2>errors; cat errors; grep -o 'allocator of libc' out",
                 "allocator of libc")
     check("its help is that of this build, whose CLI11 can be older",
-          (root.home / "moved here/share/man/man1/coterie.1").read_text() == (DEBIAN_BUILD / "tools/packaging/coterie.1").read_text())
+          (root.home / "moved here/share/man/man1/coterie.1").read_text() == (BUILD / "tools/packaging/coterie.1").read_text())
     root.prints("it needs only the system's glibc",
                 "ldd 'moved here/bin/coterie' | grep '=>' | grep -vE 'moved here|lib(c|m|dl|rt|pthread)[.]so' || true", "")
     bundled = (root.home / "moved here/share/doc/coterie/bundled-packages.txt").read_text()
@@ -128,10 +127,7 @@ def check_tarball(folder, packages):
     archives = [path for part in ("main", "node", "own", "flags") for path in BUILD.glob(f"tests/guest/liblibraries_{part}.a")]
     status, out = run(SOURCE / "tests/guest/libraries.py", tree / "lib/libcoterie.so", *archives, seconds=600)
     check("its library is isolated from those of an application", status == 0 and "skipped" not in out, out)
-    if PORTABLE:
-        check_old_glibc(folder, root)
-    else:
-        skip("glibc 2.28", "it needs micromamba")
+    check_old_glibc(folder, root)
 
 
 def check_old_glibc(folder: pathlib.Path, root: machine) -> None:
@@ -165,15 +161,12 @@ def check_publishable(folder: pathlib.Path, packages: pathlib.Path) -> None:
         status, out = run(*words, cwd=packages)
         check(" ".join(pathlib.Path(str(word)).name for word in words), status == 0 and re.search(expected, " ".join(out.split())), out)
 
-    if PORTABLE:
-        # The jar tool of JDK 17 crashes when it validates a record class.
-        must("micromamba", "create", "--yes", "--prefix", folder / "checks", "--channel", "conda-forge", "auditwheel", "twine", "openjdk>=21", seconds=900)
-        for name in (*JARS, JAR_BIN):
-            passes(folder / "checks/bin/jar", "--validate", "--file", f"{name}.jar")
-        passes(folder / "checks/bin/twine", "check", "--strict", WHEEL, platform_wheel(packages))
-        passes(folder / "checks/bin/auditwheel", "show", platform_wheel(packages), expected='following platform tag: "manylinux_2_(17|2[4-8])_')
-    else:
-        skip("twine, auditwheel and jar --validate", "they need micromamba")
+    # The jar tool of JDK 17 crashes when it validates a record class.
+    must("micromamba", "create", "--yes", "--prefix", folder / "checks", "--channel", "conda-forge", "auditwheel", "twine", "openjdk>=21", seconds=900)
+    for name in (*JARS, JAR_BIN):
+        passes(folder / "checks/bin/jar", "--validate", "--file", f"{name}.jar")
+    passes(folder / "checks/bin/twine", "check", "--strict", WHEEL, platform_wheel(packages))
+    passes(folder / "checks/bin/auditwheel", "show", platform_wheel(packages), expected='following platform tag: "manylinux_2_(17|2[4-8])_')
     for name in (NPM, NPM_BIN):
         passes("npm", "publish", "--dry-run", "--offline", packages / name)
     for name in (*JARS, JAR_BIN):
@@ -276,7 +269,7 @@ def main():
     if os.geteuid() != 0 or not shutil.which("dpkg-query") or run("unshare", "--mount", "--net", "--pid", "--fork", "true")[0] != 0:
         print("a clean root needs Debian, root and namespaces")
         sys.exit(77)
-    if why := missing_node():
+    if why := missing_node() if shutil.which("micromamba") else "the build for glibc 2.28 needs micromamba":
         print(why)
         sys.exit(77)
     os.umask(0o022)
@@ -284,7 +277,7 @@ def main():
         folder = pathlib.Path(name)
         packages = pathlib.Path(sys.argv[1]).resolve() if sys.argv[1:] else folder / "packages"
         if not sys.argv[1:]:
-            must(SOURCE / "tools/package", *([] if PORTABLE else ["--built", DEBIAN_BUILD]), "--url", "https://example.org/coterie",
+            must(SOURCE / "tools/package", "--url", "https://example.org/coterie",
                  "--only", "tarball,python,npm,java,python-bin,npm-bin,java-bin", packages, seconds=5400)
         check_usage_errors(folder)
         check_checksums(packages)
