@@ -24,4 +24,3 @@ jobs:
     with:
       name: ${{ matrix.name }}
       command: ${{ matrix.command }}
-      micromamba: ${{ matrix.name == 'long' || matrix.name == 'toolchains' }}

@@ -1,5 +1,5 @@
-# Runs one command in Debian 12. The other workflows call this one, and the scripts in tools install what they need
-# except Node.js.
+# Runs one command in Debian 12, with GCC 16, CMake 4.4 and Node.js 26. The other workflows call this one, and the scripts
+# in tools install what else they need.
 name: Run a command
 
 on:
@@ -8,7 +8,6 @@ on:
       name: { type: string, required: true }
       command: { type: string, required: true }
       runner: { type: string, default: ubuntu-24.04 }
-      micromamba: { type: boolean, default: false }
 
 jobs:
   run:
@@ -17,7 +16,7 @@ jobs:
       image: buildpack-deps:bookworm-scm
       options: --init --privileged # The chaos and package tests create namespaces.
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # The linters and the compatibility tests need the history.
           persist-credentials: false
@@ -26,23 +25,24 @@ jobs:
       - uses: actions/setup-node@v7
         with:
           node-version: 26
-      - uses: actions/cache@v4
+      - uses: actions/cache@v6
         with:
           path: ~/.cache/ccache
           key: ccache-${{ inputs.name }}-${{ github.sha }}
           restore-keys: ccache-${{ inputs.name }}-
       - if: contains(inputs.command, '--released')
-        uses: actions/cache@v4
+        uses: actions/cache@v6
         with:
           path: build-released/*.tar.xz
           key: released-${{ hashFiles('tests/released/versions.txt', 'tools/build_released') }}
-      - if: inputs.micromamba
-        uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
+      - run: tools/install_gcc
+      - run: micromamba create --yes --prefix /opt/cmake --channel conda-forge cmake=4.4 && ln -s /opt/cmake/bin/cmake /usr/local/bin
       - run: ${{ inputs.command }}
       - if: always()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: ${{ inputs.name }}
           path: |
