@@ -30,6 +30,7 @@ sys.path.insert(0, str(HERE.parent / "integration"))
 from client_builds import NPM, PATIENCE, copy_with_dependencies, install_typescript, missing_node, quick_node, run, skip  # noqa: E402
 from nodes import COTERIE, TIMING, check, cluster, finish, workspace  # noqa: E402
 from ports import free_ports  # noqa: E402
+from released import VERSION, export  # noqa: E402
 
 SOURCE = HERE.parent.parent / "src/clients/typescript"
 RELEASED_API = HERE / "typescript-released-api.txt"
@@ -190,12 +191,11 @@ def record_api(build: pathlib.Path) -> None:
     """Describes the declarations of the latest release."""
     prepare(build)
     (build / "tests/package.json").write_text('{"type": "module"}\n')
-    version, commit = (HERE.parent / "released/versions.txt").read_text().split()[-2:]
-    (build / version).mkdir()
-    subprocess.run(["tar", "-x"], input=subprocess.check_output(["git", "archive", commit], cwd=SOURCE), cwd=build / version, check=True)
-    subprocess.run(["node_modules/.bin/tsc", "--project", version, "--emitDeclarationOnly", "--noCheck"], cwd=build, check=True)
-    described = subprocess.check_output(["node", "tests/declarations.js", version], cwd=build, text=True)
-    RELEASED_API.write_text(f"# The API of the TypeScript client {version}. `typescript.py --record-api` writes this file.\n{described}")
+    export(build / "released", "src/clients/typescript")
+    package = "released/src/clients/typescript"
+    subprocess.run(["node_modules/.bin/tsc", "--project", package, "--emitDeclarationOnly", "--noCheck"], cwd=build, check=True)
+    described = subprocess.check_output(["node", "tests/declarations.js", package], cwd=build, text=True)
+    RELEASED_API.write_text(f"# The API of the TypeScript client {VERSION}. `typescript.py --record-api` writes this file.\n{described}")
 
 
 def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:

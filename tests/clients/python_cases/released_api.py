@@ -20,7 +20,6 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 RECORD = Path(__file__).resolve().parents[1] / "python-released-api.txt"
-ROOT = RECORD.parents[2]
 MODULES = ["coterie", "coterie.aio", "coterie.tasks", "coterie.testing"]
 # Applications create these classes and the data classes. They only receive the others.
 CREATED = {"Codec", "LocalCluster", "ProcessPool", "TaskResult", "TaskWorker"}
@@ -118,13 +117,14 @@ def main() -> None:
     if sys.argv[1:]:
         print(as_text(describe_package(Path(sys.argv[1]))), end="")
         return
-    version, commit = (ROOT / "tests/released/versions.txt").read_text().splitlines()[-1].split()
+    sys.path.insert(0, str(RECORD.parents[1] / "integration"))
+    from released import VERSION, export
+
     with tempfile.TemporaryDirectory() as folder:
-        archive = subprocess.check_output(
-            ["git", "archive", f"{commit}:src/clients/python", "coterie"], cwd=ROOT)
-        subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
-        RECORD.write_text(f"# python_cases/released_api.py generates this file from {version}. "
-                          f"Do not edit it.\n{as_text(api_of(Path(folder, 'coterie')))}")
+        package = "src/clients/python/coterie"
+        export(Path(folder), package)
+        RECORD.write_text(f"# python_cases/released_api.py generates this file from {VERSION}. "
+                          f"Do not edit it.\n{as_text(api_of(Path(folder, package)))}")
 
 
 if __name__ == "__main__":

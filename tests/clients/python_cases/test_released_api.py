@@ -11,20 +11,9 @@ from released_api import RECORD, api_of, parse
 PACKAGE = Path(coterie.__file__).parent
 RELEASED = parse(RECORD.read_text())
 
-# A class also stands for its twin in coterie.aio. `f(p)` is a parameter. Recording the next release
-# empties this table.
-WORK = "again failed back"
-REMOVED = {
-    "Work": WORK, "Run": WORK, "Question": WORK, "Batch": WORK, "Task": f"{WORK} key",
-    "Cluster": "lead", "Cache": "invalidate(mark)", "Jobs": "put(retry_pause)",
-    "Queue": "aside work(at_a_time) add(key) add_all(key) add_if_absent(key)",
-    "Journal": "append(key) append_all(key)", "Indeterminate": "key",
-    "tasks": "current_task", "tasks.TaskFunction": "using(key)"}
-# These fields of data classes are also parameters of their constructors.
-REMOVED_FIELDS = {
-    "NewTask": "key", "QueueEntry": "key", "EntryStatus": "key", "Invalidated": "mark",
-    "Token": "names", "QueueInfo": "due behind later taken aside",
-    "QueueOptions": "pause longest_pause key_window most_entries most_bytes"}
+# These are members such as "coterie.Queue.drop", and parameters such as "coterie.Queue.add(delay)".
+# Recording the next release empties this set.
+REMOVED: set[str] = set()
 
 
 def parameters_of(member: str) -> tuple[list[str], set[str], set[str]]:
@@ -60,13 +49,7 @@ def lost_in(package: Path) -> set[str]:
 
 def test_exactly_the_listed_names_are_removed() -> None:
     assert len(RELEASED) > 1000
-    owners = {owner for owner, _ in RELEASED}
-    listed = [*((owner, name) for owner, names in REMOVED.items() for name in names.split()),
-              *((owner, form) for owner, names in REMOVED_FIELDS.items() for name in names.split()
-                for form in (name, f"__init__({name})"))]
-    assert lost_in(PACKAGE) == {f"{module}.{owner}.{name}" for owner, name in listed
-                                for module in ("coterie", "coterie.aio")
-                                if f"{module}.{owner}" in owners}
+    assert lost_in(PACKAGE) == REMOVED
 
 
 @pytest.mark.parametrize("file, old, new, lost", [

@@ -10,37 +10,7 @@ import { compile, describe, exportsOf, requiredOf } from "./declarations.js";
 import { test, world } from "./harness.js";
 
 /** The removed members of each type, or "*" for the whole type. The changelog lists them too. */
-const REMOVED = {
-  AddAllOptions: "key",
-  AddOptions: "key",
-  AppendOptions: "key",
-  Election: "lead",
-  EntryStatus: "key",
-  InvalidateOptions: "mark",
-  JobOrder: "retryPauseMs",
-  NewQueueEntry: "key",
-  NewToken: "names",
-  Queue: "aside",
-  QueueDetails: "aside behind due later options taken",
-  QueueEntry: "key",
-  QueueInfo: "aside behind due later options taken",
-  QueueSettings: "*",
-  QueueWorkerOptions: "atATime",
-  ReceivedEntry: "key",
-  Retry: "pauseMs",
-  TokenInfo: "names",
-};
-
-/** The same removals within declarations. A field whose alias was required is now required. */
-const REWRITTEN = [
-  [/^(Queue<.*>\.configure: .*) & QueueSettings(.*) & QueueSettings/, "$1$2"],
-  [/^(Retry: new .*) pauseMs\?: number;/, "$1"],
-  [/^(CacheEvent = .*) mark\?: undefined;(.*) tag\?: string; mark:/, "$1$2 tag:"],
-  [/^((?:EntryStatus|QueueEntry|ReceivedEntry) requires .*) key /, "$1 idempotencyKey "],
-  [/^((?:EntryStatus|QueueEntry|ReceivedEntry)\.idempotencyKey)\?/, "$1"],
-  [/^(TokenInfo requires .*) names /, "$1 prefixes "],
-  [/^(TokenInfo\.prefixes)\?/, "$1"],
-];
+const REMOVED = {};
 
 const exported = exportsOf("node_modules/coterie");
 const LINE = /^(\w+)(<.*?>)?(?: requires (.*)| = (.*)|: (.*)|\.([^:?]+)(\?)?: (.*))$/;
@@ -89,9 +59,7 @@ function isRemoved(line) {
 await test("the declarations have all released names and signatures, except those removed", () => {
   const lines = readFileSync(world.releasedApi, "utf8").match(/^[^#\n].*/gm);
   assert(lines.length > 1_000);
-  const kept = lines.filter((line) => !isRemoved(line))
-    .map((line) => REWRITTEN.reduce((text, change) => text.replace(...change), line));
-  assert.deepEqual(brokenAmong(kept), new Map());
+  assert.deepEqual(brokenAmong(lines.filter((line) => !isRemoved(line))), new Map());
   assert.deepEqual(describe(exported).filter(isRemoved), []);
 });
 
