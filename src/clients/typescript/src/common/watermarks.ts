@@ -8,10 +8,10 @@ export class Watermarks {
 
   /** Records a number, and returns the highest one for the key, or 0 if there is none. */
   raise(client: object, key: string, number = 0): number {
-    const marks = this.#clients.get(client) ?? new Map<string, number>();
+    const marks = this.#clients.getOrInsertComputed(client, () => new Map());
     const highest = Math.max(marks.get(key) ?? 0, number);
     marks.delete(key);
-    if (highest > 0) this.#clients.set(client, marks.set(key, highest));
+    if (highest > 0) marks.set(key, highest);
     if (marks.size > MAX_KEYS) marks.delete(marks.keys().next().value ?? key);
     return highest;
   }

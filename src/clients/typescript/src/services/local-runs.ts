@@ -102,8 +102,7 @@ export function runnerConnector<W>(sessions: Sessions, name: string, trade: Trad
   const request = { ...trade.request, query: { local: true } };
   const connectLocal = streamConnector(sessions.transport, { ...trade, request });
   const { jobConcurrency } = sessions.identity.fields;
-  const runSlots = runSlotsOf.get(sessions) ?? new RunSlots(jobConcurrency);
-  runSlotsOf.set(sessions, runSlots);
+  const runSlots = runSlotsOf.getOrInsertComputed(sessions, () => new RunSlots(jobConcurrency));
   return sessionConnector(sessions, {
     kind: "runners",
     name,

@@ -58,7 +58,7 @@ export class NearCache {
 
   async #read(key: string): Promise<StoredText | undefined> {
     const read = { startedAt: now() };
-    if (!this.#reads.has(key)) this.#reads.set(key, read);
+    this.#reads.getOrInsert(key, read);
     try {
       const value = await this.#values.get(key);
       const found = value && { key, text: value.text };

@@ -84,9 +84,8 @@ export class Endpoint {
   }
 
   #lane(name: LaneName): Lane {
-    let lane = this.#lanes.get(name);
-    if (!lane) this.#lanes.set(name, (lane = new Lane(name, this.#batches, this.#send.bind(this))));
-    return lane;
+    return this.#lanes.getOrInsertComputed(name,
+      () => new Lane(name, this.#batches, this.#send.bind(this)));
   }
 
   #send(calls: Call[], onDone: () => void): void {

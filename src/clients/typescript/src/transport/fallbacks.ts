@@ -44,8 +44,8 @@ export class Fallbacks {
     const kind = typeof subject === "string" ? subject : subject.kind;
     if (!this.#warned.has(kind)) process.emitWarning(WARNINGS[kind], "CoterieFallback");
     this.#warned.add(kind);
-    const fallback = this.#active.get(subject) ?? { ended: new Scope(), check, isChecking: false };
-    this.#active.set(subject, fallback);
+    const fallback = this.#active.getOrInsertComputed(subject,
+      () => ({ ended: new Scope(), check, isChecking: false }));
     this.#timer ??= setInterval(() => { this.#checkAll(); }, CHECK_INTERVAL_MS).unref();
     return fallback.ended;
   }
