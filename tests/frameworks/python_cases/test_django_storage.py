@@ -4,7 +4,6 @@ import asyncio
 import contextlib
 import multiprocessing
 import time
-import types
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
@@ -265,18 +264,12 @@ def test_a_logout_during_save_is_not_undone(client, session, monkeypatch):
     assert not session.exists(session.session_key)
 
 
-def test_a_session_expires_on_time_even_if_an_outage_has_paused_its_ttl(session, monkeypatch):
-    session.set_expiry(1000)
-    session.save()
-    assert dict(SessionStore(session.session_key).items()) == dict(session.items())
-    monkeypatch.setattr(sessions, "time", types.SimpleNamespace(time=lambda: time.time() + 1001), raising=False)
-    expired = SessionStore(session.session_key)
-    assert (expired.load(), expired.session_key) == ({}, None)
-
-
-def test_a_session_without_a_stored_expiry_loads(client, session):
-    client.values.put(sessions._storage_key(session.session_key), session.encode({"user": "old"}), ttl=1000)
-    assert SessionStore(session.session_key).load() == {"user": "old"}
+@pytest.mark.parametrize("left, expected", [(1000, {"user": "old"}), (-1, {})])
+def test_a_stored_expiry_time_is_honoured_and_hidden(client, session, left, expected):
+    stored = session.encode({"user": "old", "_coterie_expires": time.time() + left})
+    client.values.put(sessions._storage_key(session.session_key), stored, ttl=1000)
+    loaded = SessionStore(session.session_key)
+    assert (loaded.load(), loaded.session_key) == (expected, session.session_key if expected else None)
 
 
 @pytest.mark.parametrize("age", [-1, 1])

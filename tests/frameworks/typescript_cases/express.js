@@ -9,7 +9,7 @@ import { LocalCluster, localCluster } from "coterie/testing";
 import express from "express";
 import session from "express-session";
 
-import { browser, eventually, LONG, PATIENT, skipTime } from "./support.js";
+import { browser, eventually, LONG, PATIENT } from "./support.js";
 
 const local = await LocalCluster.start();
 const cluster = await local.connect(PATIENT);
@@ -77,19 +77,19 @@ test("a session expires with its cookie, or after the default TTL", async (t) =>
   assert.equal(await call(store, "length"), 0);
 });
 
-test("a session expires on time even if an outage has paused its TTL", async (t) => {
+test("a stored expiry time is honoured and hidden, and touch removes it", async (t) => {
   const store = storeOf(t);
-  for (const id of ["idle", "touched"]) await call(store, "set", id, HOUR);
-  const released = { cookie: { ...HOUR.cookie, expires: new Date(0).toISOString() } };
-  await cluster.values.put(`${t.name}/of 0.4.0`, JSON.stringify(released));
-  const skip = skipTime(t);
-  skip(2_000_000);
-  await call(store, "touch", "touched", HOUR);
-  skip(2_000_000);
-  await call(store, "touch", "idle", HOUR);
-  assert.equal(await call(store, "get", "idle"), null);
-  assert.deepEqual(await call(store, "get", "of 0.4.0"), released);
-  assert.deepEqual((await call(store, "all")).map(({ id }) => id), ["of 0.4.0", "touched"]);
+  const outdated = { cookie: { ...HOUR.cookie, expires: new Date(0).toISOString() } };
+  await call(store, "set", "plain", outdated);
+  for (const [id, storeExpires] of [["expired", 1], ["live", Date.now() + 3_600_000]]) {
+    const stored = { cookie: { ...HOUR.cookie, storeExpires } };
+    await cluster.values.put(`${t.name}/${id}`, JSON.stringify(stored));
+  }
+  assert.deepEqual(await call(store, "all"),
+    [{ ...HOUR, id: "live" }, { ...outdated, id: "plain" }]);
+  for (const id of ["expired", "live"]) await call(store, "touch", id, HOUR);
+  assert.equal(await call(store, "get", "expired"), null);
+  assert.deepEqual(JSON.parse((await cluster.values.get(`${t.name}/live`)).text), HOUR);
   assert.equal(await call(store, "length"), 2);
 });
 

@@ -9,7 +9,7 @@ import Keyv6 from "keyv";
 import Keyv4 from "keyv4";
 import Keyv5 from "keyv5";
 
-import { eventually, LONG, outputOf, PATIENT, skipTime } from "./support.js";
+import { eventually, LONG, outputOf, PATIENT } from "./support.js";
 
 const local = await LocalCluster.start();
 const cluster = await local.connect(PATIENT);
@@ -89,19 +89,6 @@ test("Keyv 4 sets, gets and iterates", async () => {
   await keyv.set("a", 1);
   assert.deepEqual(await keyv.get(["a", "b"]), [1, undefined]);
   assert.deepEqual(await Array.fromAsync(keyv.iterator()), [["a", 1]]);
-});
-
-test("a key expires on time even if an outage has paused its TTL", async (t) => {
-  const skip = skipTime(t);
-  for (const Keyv of [Keyv4, Keyv5, Keyv6]) {
-    const keyv = new Keyv({ store: new KeyvCoterie({ cluster, prefix: "paused/" }) });
-    await keyv.set("expired", "value", 3_600_000);
-    await keyv.set("kept", { expires: 1 });
-    assert.equal(await keyv.has("expired"), true);
-    skip(3_600_001);
-    assert.deepEqual([await keyv.has("expired"), await keyv.has("kept")], [false, true]);
-    assert.equal(await keyv.get("expired"), undefined);
-  }
 });
 
 test("random keys stay distinct and are returned unchanged", async () => {

@@ -26,14 +26,6 @@ ${node.log()}`);
   return close.call(this);
 };
 
-/** Returns a function that advances this process's wall clock until the test ends. */
-export function skipTime(t) {
-  const { now } = Date;
-  let skippedMs = 0;
-  t.mock.method(Date, "now", () => now() + skippedMs);
-  return (ms) => (skippedMs += ms);
-}
-
 /** Runs a program and returns its standard output. Throws if it fails. */
 export async function outputOf(program, args, env) {
   return (await promisify(execFile)(program, args, { env })).stdout.trim();

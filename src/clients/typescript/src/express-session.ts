@@ -26,23 +26,12 @@ export interface SessionStoreOptions extends StoreOptions {
 
 type Callback<T = void> = (error: unknown, result?: T) => void;
 
-/** Nodes of 1.3.0 pause TTLs during an outage, so a stored session also has its expiry time. */
+/** A session that version 2.0.0 or earlier has stored may also have its expiry time. */
 interface Stored {
   cookie?: { storeExpires?: number };
 }
 
-function encode(
-  serializer: SessionSerializer,
-  session: Partial<SessionData>,
-  ttlMs: number,
-): string {
-  const cookie = JSON.parse(JSON.stringify(session.cookie ?? {})) as object;
-  const storeExpires = Math.min(Date.now() + ttlMs, Number.MAX_SAFE_INTEGER);
-  const stored: Stored = { ...session, cookie: { ...cookie, storeExpires } };
-  return serializer.stringify(stored as SessionData);
-}
-
-/** Returns null if the session has expired. One that 0.4.0 stored expires only with its TTL. */
+/** Returns null if the session has expired. */
 async function decode(serializer: SessionSerializer, text: string): Promise<SessionData | null> {
   const session = await serializer.parse(text) as Stored;
   if ((session.cookie?.storeExpires ?? Infinity) <= Date.now()) return null;
@@ -97,7 +86,7 @@ export class CoterieStore extends Store {
   override set(id: string, session: SessionData, callback?: Callback): void {
     run(callback, async () => {
       const ttlMs = this.#ttlOf(session);
-      await this.#keys.set(id, encode(this.#serializer, session, ttlMs), ttlMs);
+      await this.#keys.set(id, this.#encode(session), ttlMs);
     });
   }
 
@@ -108,7 +97,7 @@ export class CoterieStore extends Store {
       const ttlMs = this.#ttlOf(session);
       await this.#keys.update(id, ttlMs, async (text) => {
         const stored = await decode(this.#serializer, text);
-        return stored ? encode(this.#serializer, stored, ttlMs) : undefined;
+        return stored ? this.#encode(stored) : undefined;
       });
     });
   }
@@ -143,6 +132,12 @@ export class CoterieStore extends Store {
   async close(): Promise<void> {
     await this.#keys.flush();
     await this.#connection.close();
+  }
+
+  /** The serializer gets the cookie as plain data, and not as an object of Express's class. */
+  #encode(session: Partial<SessionData>): string {
+    const cookie: unknown = JSON.parse(JSON.stringify(session.cookie ?? {}));
+    return this.#serializer.stringify({ ...session, cookie } as SessionData);
   }
 
   async *#sessions(): AsyncGenerator<[string, SessionData], void> {

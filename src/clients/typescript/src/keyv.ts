@@ -39,17 +39,6 @@ function limitsOf(options: KeyvStoreOptions["nearCache"]): NearCacheLimits | und
   return { maxEntries, maxAgeMs };
 }
 
-/** Checks the absolute expiry time that Keyv's default serializer puts at the end of a value. */
-function hasExpired(text: string): boolean {
-  const expires = /[{,]"expires":([\d.]+)\}$/.exec(text.slice(-40))?.[1];
-  return /^\{"(value|expires)":/.test(text) && Number(expires) <= Date.now();
-}
-
-/** Nodes of 1.3.0 pause TTLs in an outage, and Keyv 4 and 5 check the time only when they read. */
-function isLive(text: string | undefined): boolean {
-  return text !== undefined && !hasExpired(text);
-}
-
 /**
  * Stores the entries of one `Keyv` in the cluster: `new Keyv({ store: new KeyvCoterie() })`.
  * Failed calls throw a `CoterieError`. Operations on several keys are not atomic.
@@ -92,11 +81,11 @@ export class KeyvCoterie extends EventEmitter {
   }
 
   async has(key: string): Promise<boolean> {
-    return isLive(await this.get(key));
+    return await this.get(key) !== undefined;
   }
 
   async hasMany(keys: string[]): Promise<boolean[]> {
-    return (await this.getMany(keys)).map(isLive);
+    return (await this.getMany(keys)).map((text) => text !== undefined);
   }
 
   /** Sets the key. As in Keyv 5, a TTL of 0 means no expiry. A negative TTL removes the key. */

@@ -15,15 +15,13 @@ from .._callers import ASYNC, Caller, blocking
 from ._custom_code import custom_code_in_thread
 from ._storage import apply_if_absent, apply_if_present, digest, limited, session_prefix, write_step
 
-# The stored data has this extra key, which holds a Unix time. Version 0.4.0 did not write it.
+# A session that version 2.0.0 or earlier has stored may have this extra key, with a Unix time.
 _EXPIRES = "_coterie_expires"
 
 
 @custom_code_in_thread(lambda session: session.serializer is not JSONSerializer)
 class SessionStore(SessionBase):
     """Stores each session as a key with a TTL, under the setting COTERIE_SESSION_PREFIX.
-
-    Nodes of 1.3.0 pause TTLs during an outage, so each session also stores its time of expiry.
 
     If the cluster is unreachable, calls raise `coterie.Error` instead of logging the user out.
     """
@@ -79,8 +77,7 @@ class SessionStore(SessionBase):
 
     async def _store(self, caller: Caller, data: dict[str, Any], must_create: bool) -> None:
         age = self.get_expiry_age()  # The session is loaded, so this does not block.
-        encoded = self.encode({**data, _EXPIRES: time.time() + age})
-        step = write_step(_storage_key(self.session_key), encoded, age)
+        step = write_step(_storage_key(self.session_key), self.encode(data), age)
         with limited():
             if must_create:
                 if not await apply_if_absent(caller, step):
