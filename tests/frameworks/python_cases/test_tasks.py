@@ -191,22 +191,18 @@ def test_an_interval_fires_repeatedly(client, queue):
     client.jobs.remove(f"{queue}/frequent")
 
 
-@pytest.mark.parametrize("is_paused", [False, True])
-def test_only_the_newest_notification_of_an_older_schedule_is_caught_up(client, queue, is_paused):
+def test_the_notification_of_a_stored_schedule_enqueues_no_task(client, queue):
     calls, job = [], f"{queue}/missed.{queue}"
     task(queue=queue, name=f"missed.{queue}", every=86400)(lambda: calls.append(None))
     client.jobs.put(job, runner=queue, every=86400, on_failure=job)
     with client.jobs.runner(queue) as runner:
-        for _ in range(3):
-            client.jobs.run(job)
-            runner.take(PATIENCE).reject("missed")
-    if is_paused:
-        client.jobs.pause(job)
-    notifications = [one.id for one in client.jobs.all(runner=job)]
+        client.jobs.run(job)
+        runner.take(PATIENCE).reject("missed")
+    [notification] = client.jobs.all(runner=job)
     with TaskWorker(queue) as worker:
-        eventually(lambda: all(any(run.outcome == "success" for run in client.jobs.history(id)) for id in notifications))
+        eventually(lambda: any(run.outcome == "success" for run in client.jobs.history(notification.id)))
         worker.wait_until_idle(PATIENCE)
-    assert (len(notifications), len(calls), client.jobs.get(job).on_failure) == (3, 0 if is_paused else 1, None)
+    assert (calls, client.jobs.get(job).on_failure) == ([], None)
 
 
 def test_a_time_without_workers_runs_when_one_returns(client: coterie.Cluster, queue: str) -> None:
@@ -218,13 +214,6 @@ def test_a_time_without_workers_runs_when_one_returns(client: coterie.Cluster, q
     with TaskWorker(queue):
         eventually(lambda: calls)
     assert [run.scheduled for run in client.jobs.history(job)] == [due]
-
-
-def test_a_schedule_keeps_its_notification_until_all_nodes_are_upgraded(client: coterie.Cluster, queue: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    status = dataclasses.replace(client.status(), level=9)
-    monkeypatch.setattr(type(client), "status", lambda self: status)
-    declare_schedule(task(queue=queue, name="mixed", every=86400)(lambda: None), replace=True)
-    assert client.jobs.get(f"{queue}/mixed").on_failure == f"{queue}/mixed"
 
 
 def test_waiting_until_idle_follows_tasks_across_queues(queue):

@@ -6,7 +6,7 @@ import functools
 from dataclasses import dataclass
 from typing import Any, Generator, Generic, Literal, TypeVar, cast
 
-from .. import BadArgument, Duration, EntryStatus, Error, Failure, Limit
+from .. import BadArgument, Duration, EntryStatus, Error, Failure
 from .._callers import ASYNC, Caller, blocking
 from .._workarounds import last_failure
 from ._encoding import decode
@@ -118,8 +118,6 @@ class TaskResult(Generic[R]):
                                {"code": status.state})
             error.failure = status.failure
             raise error
-        if status.error:  # A node of 1.3.0 does not fail the wait itself.
-            raise Limit(f"task {status.type} ({self.id}) completed, but {status.error}")
         return cast(R, decode(status.result or b"null"))
 
 

@@ -12,11 +12,9 @@ from .._core.common.shapes import encoded, ms, rfc3339
 from .._core.transport.http import Request
 from .._shared import cluster
 from ._definition import TaskFunction, registry
-from ._execution import log
 from ._results import TaskResult
 
 _CATCH_UP = 24 * 3600
-_LEVEL_WITH_LATE_JOBS = 10
 _LOCK_WAIT = 60
 _LATEST_ENTRY_TTL = 366 * 24 * 3600  # The key of a deleted schedule disappears after this long.
 
@@ -32,12 +30,10 @@ def job_name(function: TaskFunction[..., Any]) -> str:
 
 def declare_schedule(function: TaskFunction[..., Any], *, replace: bool) -> None:
     name = job_name(function)
-    # A leader of 1.3.0 lets a run wait only a minute for a worker, but its notification for a day.
-    on_failure = name if cluster().status().level < _LEVEL_WITH_LATE_JOBS else None
     with _naming(function):
         cluster().jobs.put(name, runner=name, rerun_if_lost=True, retries=5, retry_backoff=5,
-                           on_overlap="allow", on_failure=on_failure, catch_up=_CATCH_UP,
-                           replace=replace, **function._schedule)
+                           on_overlap="allow", catch_up=_CATCH_UP, replace=replace,
+                           **function._schedule)
 
 
 def check_schedule(function: TaskFunction[..., Any]) -> None:
@@ -60,14 +56,11 @@ def _naming(function: TaskFunction[..., Any]) -> Iterator[None]:
 
 def enqueue_run(function: TaskFunction[..., Any], run: Run) -> None:
     """The key deduplicates a repeated run, and the group keeps the tasks from overlapping."""
-    job, scheduled = run.job, _unix_ms(run.scheduled)
-    if run.params:  # This is the failure notification of a job that was declared for 1.3.0.
-        job, scheduled = run.params["job"], run.params["scheduled"]
-        if not _should_catch_up(job, scheduled):
-            run.done("skipped: the job has a later run, is paused or was removed")
-            return
-        log.warning("task %s missed its scheduled time, and is enqueued now", function.name)
-    key = hashlib.sha256(f"{job} {scheduled}".encode()).hexdigest()
+    if run.params:  # A job that was stored with `on_failure` has sent this notification.
+        run.done("skipped: this is a failure notification")
+        return
+    scheduled_ms = round(run.scheduled.timestamp() * 1000)
+    key = hashlib.sha256(f"{run.job} {scheduled_ms}".encode()).hexdigest()
     run.done(_enqueue_unless_waiting(function.using(idempotency_key=key, group=function.name)))
 
 
@@ -87,15 +80,3 @@ def _enqueue_unless_waiting(function: TaskFunction[..., Any]) -> str:
         id = function.enqueue().id
         client.values.put(name, id, ttl=_LATEST_ENTRY_TTL)
     return f"enqueued {id}"
-
-
-def _should_catch_up(name: str, scheduled: int) -> bool:
-    jobs = cluster().jobs
-    job = jobs.get(name)
-    if job is None or job.paused:
-        return False
-    return all(_unix_ms(run.scheduled) <= scheduled for run in jobs.history(name))
-
-
-def _unix_ms(moment: datetime) -> int:
-    return round(moment.timestamp() * 1000)
