@@ -5,10 +5,12 @@ usage: COTERIE=path/to/coterie python.py [--timing | --eager] [PYTEST_OPTION...]
 
 --timing runs only the cases that depend on real time, from a copy of the sources. --eager runs the
 cases that use asyncio with eager tasks. Unless Python 3.12 or later is installed with pytest, it
-installs both temporarily from conda-forge. Any option, such as -k caches, skips linting.
+installs both from conda-forge, and keeps them in ~/.cache/coterie (or in $XDG_CACHE_HOME/coterie).
+Any option, such as -k caches, skips linting.
 python_cases covers what is specific to Python. tests/conformance covers what all clients share.
 """
 
+import fcntl
 import os
 import pathlib
 import re
@@ -29,6 +31,7 @@ from nodes import COTERIE, TIMING, check, finish, skip, workspace  # noqa: E402
 CAN_BUILD = ("import importlib.metadata as m, pip, wheel;"
              "assert int(m.version('setuptools').split('.')[0]) >= 61")
 EAGER = "--eager" in sys.argv
+EAGER_VERSION = "3.14"
 
 
 def start(*words, **options):
@@ -93,15 +96,35 @@ def run_pytest(python, folder):
     check("pytest succeeds", status == 0, f"it exited with the status {status}")
 
 
-def python_with_eager_tasks(prefix: pathlib.Path) -> str:
+def install_python(prefix: pathlib.Path) -> bool:
+    manager = next(filter(shutil.which, ("micromamba", "mamba", "conda")), None)
+    if not manager:
+        return False
+    # An environment cannot be renamed into place, so a file marks it as complete.
+    complete = prefix / "complete"
+    prefix.parent.mkdir(parents=True, exist_ok=True)
+    with open(f"{prefix}.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not complete.exists():
+            shutil.rmtree(prefix, ignore_errors=True)
+            # The installer inherits the lock, because it may outlive this process.
+            if subprocess.run([manager, "create", "--yes", "--quiet", "--prefix", prefix,
+                               "--override-channels", "--channel", "conda-forge",
+                               f"python={EAGER_VERSION}", "pytest"],
+                              pass_fds=[lock.fileno()]).returncode:
+                return False
+            complete.touch()
+    return True
+
+
+def python_with_eager_tasks() -> str:
     """Finds or installs an interpreter, and skips the test if neither is possible."""
     names = (f"python3.{minor}" for minor in range(12, 20))
     if python := python_for("import asyncio, pytest; asyncio.eager_task_factory", *names):
         return python
-    manager = next(filter(shutil.which, ("micromamba", "mamba", "conda")), None)
-    if not manager or subprocess.run([manager, "create", "--yes", "--quiet", "--prefix", prefix,
-                                      "--override-channels", "--channel", "conda-forge",
-                                      "python=3.14", "pytest"]).returncode:
+    cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
+    prefix = cache.absolute() / f"coterie/python-{EAGER_VERSION}"
+    if not install_python(prefix):
         print("eager tasks need Python 3.12 or later with pytest, or micromamba and conda-forge")
         sys.exit(77)
     return str(prefix / "bin/python")
@@ -110,7 +133,7 @@ def python_with_eager_tasks(prefix: pathlib.Path) -> str:
 def run_with_eager_tasks() -> None:
     with workspace("coterie-py-") as name:
         folder = pathlib.Path(name)
-        python = python_with_eager_tasks(folder / "conda")
+        python = python_with_eager_tasks()
         shutil.copytree(SOURCE / "coterie", folder / "site/coterie")
         shutil.copy(CASES / "eager_tasks.py", folder / "site/sitecustomize.py")
         extract_examples(folder / "examples")
