@@ -21,7 +21,7 @@ GET, PUT, ADD, APPEND, BATCH = "GET values", "PUT values", "POST queues", "POST 
 STATE = "GET instances"
 STATUS, PUBLISH, INVALIDATE, LEASES = "GET status", "POST messages", "DELETE caches", "POST leases/caches"
 EPOCH = "2026-01-01T00:00:00Z"
-LEVEL = 9  # This is the lowest feature level that the clients support.
+LEVEL = 10  # This is the lowest feature level that the clients support.
 
 
 def delivery(ticket: str, queue: str = "q", entry: int = 1) -> dict[str, Any]:
@@ -30,7 +30,7 @@ def delivery(ticket: str, queue: str = "q", entry: int = 1) -> dict[str, Any]:
 
 
 def run_delivery(ticket: str, job: str, runner: str) -> dict[str, Any]:
-    """Returns the delivery of a job run. With an empty `runner`, it is an overdue notice."""
+    """Returns the delivery of a job run. With an empty `runner`, its job was removed."""
     return {"ticket": ticket, "runner": runner, "run": {"job": job, "scheduled": EPOCH, "attempt": 1, "fence": "1", "params": {}}}
 
 
@@ -187,7 +187,7 @@ class ScriptedNode:
         known = request.json["known"]
         self.changed.wait_for(lambda: f"version {self.version}" not in known or request.is_answered, request.json["wait_ms"] / 1000)
         tickets = [one["ticket"] for one in self.work] + [f"version {self.version}"]
-        ok(**self.state, work=[one for one in self.work if one["ticket"] not in known], tickets=tickets, ends_overdue_work=True)(request)
+        ok(**self.state, work=[one for one in self.work if one["ticket"] not in known], tickets=tickets)(request)
 
     def unpack(self, batch: Request) -> None:
         batch.begin(FRAMES)

@@ -9,12 +9,12 @@ import coterie.internal.Json;
 import coterie.internal.transport.Request;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
@@ -156,42 +156,11 @@ final class JournalsTest extends Fixture {
   }
 
   @Test
-  void processEntriesThrowsEveryGapThatHasNoTicket() throws Exception {
-    for (int i = 0; i < 2; i++) {
-      var call = beside(() -> pollGap(plain, "j"));
-      mock.next().stream("'type':'ready','ticket':'w.0'", "'type':'gap','first':2,'last':6");
-      assertEquals(new Journal.Gap(2, 6), done(call));
-    }
-  }
-
-  @Test
-  void closingConsumerReportsAWaitingGapThatHasNoTicket() throws Exception {
-    var isClosing = new CompletableFuture<Void>();
-    var gaps = new LinkedBlockingQueue<Journal.Gap>();
-    var starting = beside(() -> plain.journal("j").process("c", 9, new Journal.Processor() {
-      @Override
-      public Result handle(List<Journal.Entry> entries) {
-        return Result.done();
-      }
-
-      @Override
-      public void onGap(Journal.Gap gap) {
-        gaps.add(gap);
-        isClosing.join();
-      }
-    }));
-    var stream = mock.next().stream("'type':'ready','ticket':'w.0'",
-        "'type':'gap','first':2,'last':5", "'type':'gap','first':6,'last':7");
-    assertEquals(new Journal.Gap(2, 5), next(gaps));
-    var closing = beside(() -> {
-      done(starting).close();
-      return null;
-    });
-    mock.next().respond(204, "", "");
-    isClosing.complete(null);
-    assertEquals(new Journal.Gap(6, 7), next(gaps));
-    stream.cut();
-    done(closing);
+  void processEntriesFailsAtAGapThatHasNoTicket() throws Exception {
+    var call = beside(() -> fails("retention_gap",
+        () -> plain.journals().processEntries("j", "c", 9, LONG, all -> Result.done())));
+    mock.next().stream("'type':'ready','ticket':'w.0'", "'type':'gap','first':2,'last':6");
+    assertTrue(done(call).getMessage().contains("entries 2 to 6"));
   }
 
   @Test
@@ -216,11 +185,14 @@ final class JournalsTest extends Fixture {
       return Result.done();
     }));
     var stream = mock.next().stream("'type':'ready','ticket':'w.0'",
-        "'type':'gap','first':2,'last':6", "'type':'work','ticket':'w.1','entries':[]");
-    mock.next().answer("{}");
-    var result = mock.next();
-    assertEquals("requeue", result.json().text("what"));
-    result.answer("{}");
+        "'type':'gap','ticket':'w.1','first':2,'last':6");
+    var results = new HashMap<String, String>();
+    while (results.size() < 2) {
+      var result = mock.next();
+      results.put(result.json().text("ticket"), result.json().text("what"));
+      result.answer("{}");
+    }
+    assertEquals(Map.of("w.0", "done", "w.1", "retry"), results);
     stream.say("'type':'end','error':null").cut();
     assertTrue(done(worker).ended().await(LONG));
     assertEquals("retention_gap", done(worker).failure().get().code());

@@ -113,22 +113,6 @@ await test("late lines, drift, and an event loop that was blocked", () => {
   assert.equal(endOf([0, 0, 4_000], [4_500, 3_000, 4_000]), 4_500);
 });
 
-await test("a gap without a ticket ends a consumer before its next batch", async (use) => {
-  const gap = { type: "gap", first: 1, last: 4 };
-  const batch = { type: "work", ticket: "w.1", entries: [{ id: 5 }] };
-  const result = (response, seen) => {
-    if (seen.at(-1).body.includes("w.1")) seen[0].response.end(textOf([END]));
-    response.writeHead(204).end();
-  };
-  const { cluster } = await mock(use, lines({ type: "ready", ticket: "w.0" }, gap, batch), result);
-  const batches = [];
-  const careless = await cluster.journal("j").process("c", (one) => batches.push(one), {
-    onError() {},
-  });
-  await assert.rejects(careless.done, { code: "retention_gap" });
-  assert.deepEqual(batches, []);
-});
-
 await test("a gap that arrives while its consumer closes is left for the next one", async (use) => {
   const result = (response, seen) => {
     if (seen.at(-1).body.includes("w.1")) seen[0].response.end(textOf([END]));

@@ -11,11 +11,10 @@ from remote import Remote
 from rules import rule
 from scripted_node import REGISTER, RENEW, RESULTS, RUN_RESULT, ScriptedNode, delivery, run_delivery
 from waiting import eventually
-from wire import FOREVER_MS, drop, hold, ok, refuse, stream, when
+from wire import FOREVER_MS, Reply, drop, hold, ok, refuse, stream, when
 
-SECTION, OFFER, WITHDRAW = "Count occupied slots", "PUT session/runners", "DELETE session/runners"
+SECTION, OFFER, WITHDRAW, LOCAL = "Count occupied slots", "PUT session/runners", "DELETE session/runners", "POST work/jobs"
 HUNG = "0.1"  # This is the ticket of the delivery whose handler hangs.
-NOTICE = f"0.{2**63 + 1}"  # This is the ticket of its overdue notice.
 
 
 class Application:
@@ -166,48 +165,52 @@ def full_runner(node: ScriptedNode, ending: Ending) -> None:
     equal(len(node.distinct(OFFER, "number", handle="h2")), 2)
 
 
-@rule(SECTION, "A runner that an aborted run has filled stays registered, keeps its local jobs and requeues runs")
-def aborted_run(node: ScriptedNode) -> None:
-    node.on("POST work/jobs", stream(READY))
-    runner, hung = hang_run(node, node.connect(job_concurrency=1), 1)
-    node.wait("POST work/jobs")
+@rule(SECTION, "A runner that a hung run has filled stays registered, keeps its local jobs and requeues runs")
+def requeued_runs(node: ScriptedNode) -> None:
+    node.on(LOCAL, stream(READY))
+    application = Application(node, job_concurrency=1)
+    runner, hung = hang_run(node, application.client, 1)
     node.deliver(run_delivery("0.2", "other", "r"))
     node.publish(11, stop=[HUNG])
     await_polls(node, 1)
     equal(node.results(), {})
-    del node.work[0]
-    node.publish(12)
-    equal(node.wait_result("0.2"), "requeue")
+    application.revoke()
+    node.wait(OFFER, handle="h2", hung="1")
     node.deliver(run_delivery("0.3", "other", "r"))
-    equal((node.wait_result("0.3"), runner.events.empty()), ("requeue", True))
-    full = node.wait(OFFER, hung="1")
-    equal((node.seen(WITHDRAW), node.seen("POST results")), ([], []))
+    equal((node.wait_result("0.3"), runner.events.empty(), node.seen(WITHDRAW, handle="h2")), ("requeue", True, []))
+    # A client may keep its stream of local jobs, or end it with a result and open another.
+    node.until(lambda: len(node.seen(LOCAL)) > len(node.seen("POST results")) and node.seen(LOCAL)[-1].is_connected, "a stream of local jobs")
     hung.finish(outcome="done")
-    node.wait(OFFER, lambda request: request.number > full.number, hung=None)
-    complete_run(node, runner)
 
 
-@rule(SECTION, "A runner reports an overdue run as hung before it answers the notice or requeues a run")
-def overdue_run(node: ScriptedNode) -> None:
-    _, hung = hang_run(node, node.connect(job_concurrency=1), 1)
+def hang_local_run(node: ScriptedNode, reply: Reply) -> Remote:
+    """Cuts the stream of a local run while a run of the cluster waits for its slot. `reply` answers the registration that follows."""
+    node.on(LOCAL, stream(READY, run_line("w.1")))
+    hung = node.connect().runner(name="r", ignore_stop=True).take()
     node.deliver(run_delivery("0.2", "other", "r"))
-    node.publish(11, stop=[HUNG])
-    node.on(OFFER, hold)
-    node.deliver(run_delivery(NOTICE, "job", ""))
+    node.publish(11)
+    node.on(OFFER, reply)
+    node.on(LOCAL, hold)
+    drop(node.wait(LOCAL))
     node.wait(OFFER, hung="1")
-    node.publish(12, stop=[HUNG])
+    return hung
+
+
+# Only Python's local runs occupy the slots of their runner.
+@rule(SECTION, "A runner reports a lost stream's run as hung before it requeues a run", unsupported=("TypeScript", "Java"))
+def hung_before_requeue(node: ScriptedNode) -> None:
+    hung = hang_local_run(node, hold)
+    node.publish(12)
     equal(node.seen(RUN_RESULT), [])
     node.on(OFFER, ok())
-    equal((node.wait_result(NOTICE), node.wait_result("0.2"), node.seen(WITHDRAW)), ("requeue", "requeue", []))
+    equal((node.wait_result("0.2"), node.seen(WITHDRAW)), ("requeue", []))
     hung.finish(outcome="done")
 
 
-@rule(SECTION, "A runner answers an overdue notice even if a passive node refuses its registration", timing=True)
+@rule(SECTION, "A runner requeues a run even if a passive node refuses its registration", timing=True, unsupported=("TypeScript", "Java"))
 def refused_update(node: ScriptedNode) -> None:
-    _, hung = hang_run(node, node.connect(job_concurrency=1), 1)
-    node.on(OFFER, refuse("passive"))
-    node.deliver(run_delivery(NOTICE, "job", ""))
-    equal(node.wait_result(NOTICE), "requeue")
+    hung = hang_local_run(node, refuse("passive"))
+    equal(node.wait_result("0.2"), "requeue")
     node.wait(OFFER, hung="1", count=len(node.seen(OFFER, hung="1")) + 1)
     hung.finish(outcome="done")
 
@@ -271,10 +274,10 @@ def lost_stream(node: ScriptedNode) -> None:
 
 @rule(SECTION, "A hung run of a node's local job does not keep its runner from the next session")
 def local_run(node: ScriptedNode) -> None:
-    node.on("POST work/jobs", stream(READY, run_line("w.1")))
+    node.on(LOCAL, stream(READY, run_line("w.1")))
     runner = node.connect().runner(name="r", concurrency=2, ignore_stop=True)
     hung = runner.take()
-    node.on("POST work/jobs", hold)
+    node.on(LOCAL, hold)
     node.end_session("h1")
     node.wait(OFFER, handle="h2")
     complete_run(node, runner)

@@ -7,9 +7,9 @@ import time
 from expect import equal, equals
 from remote import Inbox, Remote
 from rules import rule
-from scripted_node import CLOSE, POLL, REGISTER, RELEASE, RENEW, RUN_RESULT, ScriptedNode, delivery, run_delivery
+from scripted_node import CLOSE, POLL, REGISTER, RELEASE, RENEW, ScriptedNode, delivery, run_delivery
 from waiting import eventually
-from wire import Request, ok, refuse, when
+from wire import Request, ok
 
 NUMBERS = itertools.count(7001)  # All scenarios share one log, so their names and session ids must differ.
 ENDS = {"close": "close", "drain": "passivate"}
@@ -177,22 +177,17 @@ def timeout_confirmed(node: ScriptedNode, closes_client: bool) -> None:
     closing.take()
 
 
-@rule("Overdue work", "A run's notice is requeued, and the aborted run does not delay the next one")
-def aborted_run(node: ScriptedNode) -> None:
-    node.on(RUN_RESULT, when(lambda result: result.json["ticket"] == "0.1", refuse("not_found", committed=14), ok()))
+@rule("Overdue work", "A removed job's run is requeued, and an abandoned run does not delay the next one")
+def abandoned_run(node: ScriptedNode) -> None:
     client = node.connect()
     runner = client.runner(name="r", concurrency=2, ignore_stop=True)
     node.deliver(run_delivery("0.1", "job", "r"))
     hung = runner.take()
     node.publish(11, stop=["0.1"])
-    node.deliver(run_delivery("0.9", "job", ""))
+    node.deliver(run_delivery("0.9", "removed", ""))
     equal((node.wait_result("0.9"), hung.stopped()), ("requeue", True))
-    node.work.clear()
-    node.publish(12)
     node.deliver(run_delivery("0.2", "job", "r"))
     runner.take().finish(outcome="done")
-    equal(node.wait_result("0.2"), "done")
+    equal((node.wait_result("0.2"), "0.1" in node.results()), ("done", False))
     hung.finish(outcome="done")
-    runner.close()
-    client.put(key="k", value="")
-    equal((node.results()["0.1"], node.seen(CLOSE)), ("done", []))
+    equal((node.wait_result("0.1"), node.seen(CLOSE)), ("done", []))

@@ -1,6 +1,6 @@
 """Queue workers and journal consumers in a session."""
 
-from expect import equal, equals
+from expect import equal, equals, fails
 from rules import rule
 from scripted_node import CLOSE, EPOCH, POLL, REGISTER, RESULTS, STATUS, ScriptedNode
 from waiting import eventually
@@ -227,10 +227,6 @@ def taken_cursor(node):
     equal((batch.messages, node.wait("PUT session/cursors").position, node.distinct(CURSOR, "number")[:2]), (["4"], "4", [1, 2]))
 
 
-def work_line(number: int) -> dict[str, object]:
-    return {"type": "work", "ticket": "w.9", "entries": [journal_entry(number)]}
-
-
 @rule("Journal cursors", "A gap at a node's cursor is handled once and then acknowledged, even on a later stream")
 def acknowledged_gap(node: ScriptedNode) -> None:
     gap = {"type": "gap", "first": 2, "last": 5}
@@ -250,30 +246,13 @@ def acknowledged_gap(node: ScriptedNode) -> None:
     handling.finish(outcome="done")
 
 
-@rule("Journal cursors", "A gap without a ticket is reported, and has no result")
+@rule("Journal cursors", "A gap without a ticket stops the consumer before its next batch")
 def gap_without_ticket(node: ScriptedNode) -> None:
-    node.on(CONSUME, stream(READY, {"type": "gap", "first": 2, "last": 5}, work_line(6)))
-    worker = node.connect().process(name="j", consumer="c", limit=9, on_gap=True)
-    for field, expected in (("gap", [2, 5]), ("messages", ["6"])):
-        item = worker.take()
-        equal(getattr(item, field), expected)
-        item.finish(outcome="done")
-    equal((node.wait_result("w.9"), list(node.results())), ("done", ["w.9"]))
-
-
-@rule("Journal cursors", "A gap without a ticket is reported even if its stream has broken")
-def gap_of_broken_stream(node: ScriptedNode) -> None:
     node.on(CONSUME, stream(READY))
     worker = node.connect().process(name="j", consumer="c", limit=9, on_gap=True)
-    request = node.seen(CONSUME)[-1]
-    # A single chunk ensures that the client has read the second gap when it reports the first.
-    request.connection.write_chunk(b'{"type":"gap","first":2,"last":5}\n{"type":"gap","first":6,"last":7}\n')
-    first = worker.take()
-    drop(request)
-    first.finish(outcome="done")
-    second = worker.take()
-    equal(second.gap, [6, 7])
-    second.finish(outcome="done")
+    node.wait(CONSUME).say({"type": "gap", "first": 2, "last": 5}, {"type": "work", "ticket": "w.1", "entries": [journal_entry(6)]}, {"type": "end"})
+    with fails("retention_gap", naming="entries 2 to 5"):
+        worker.take()
 
 
 @rule("Wait until entries are visible", "Later reads name the last entry that was visible", timing=True)

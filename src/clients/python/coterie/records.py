@@ -691,9 +691,8 @@ class Job:
     the job is registered on a node that is not in passive mode. `waiting` is True if a due run is
     waiting to start. `instance` executes the newest run in progress.
 
-    Only `Jobs.get` fills in `params`, `except_dates` and `definition`. The definition, which needs
-    a node of version 2.0, has all options as keyword arguments: `jobs.put(id, **job.definition)`
-    changes nothing.
+    Only `Jobs.get` fills in `params`, `except_dates` and `definition`. The definition has all
+    options as keyword arguments: `jobs.put(id, **job.definition)` changes nothing.
     """
 
     id: str

@@ -167,5 +167,5 @@ class Batch(Work, Entries):
         self._thread.run(lambda: aio.Batch(self._piece).failed_at(id, backoff=backoff))
 
 
-def batch_or_gap(thread: LoopThread, item: Piece | Gap) -> Batch | Gap:
+def batch_or_gap(thread: LoopThread, item: Piece) -> Batch | Gap:
     return gap_or(item, functools.partial(Batch, thread))

@@ -93,8 +93,7 @@ export class Cursor {
     action: (state: CursorState) => Promise<number | "now">,
   ): Promise<number> {
     const key = this.#key;
-    const keys = taken.get(this.session) ?? new Set();
-    taken.set(this.session, keys);
+    const keys = taken.getOrInsertComputed(this.session, () => new Set());
     for (let tries = 0; keys.has(key); ++tries) await pause(backoffMs(tries), signal);
     keys.add(key);
     try {
@@ -157,8 +156,8 @@ export class Cursor {
   }
 }
 
-/** A consumer receives either a batch or a gap. `isPassed` says that the cursor has moved. */
-export type BatchTrade = Trade<{ entries: JournalEntry[] } | (Gap & { isPassed?: true })>;
+/** A consumer receives either a batch or a gap. */
+export type BatchTrade = Trade<{ entries: JournalEntry[] } | Gap>;
 
 /** Holds the cursor for one batch at a time, so processes that share a name can take turns. */
 export class CursorWorker implements WorkLoop {

@@ -127,7 +127,7 @@ export interface Job {
   except?: string[];
   /**
    * All options of the job. Passing them to `Jobs.put` changes nothing. Only `Jobs.get` returns
-   * them, and only from a node of version 2.0 or later.
+   * them.
    */
   definition?: JobOrder;
 }

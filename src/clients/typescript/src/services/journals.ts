@@ -303,7 +303,7 @@ export class Journal<In = string | NewJournalEntry, Out = unknown> extends Named
    * if the cursor may pass the gap only up to there. It throws after it has stopped the worker.
    */
   #gapHandling(consumer: string, onGap: ProcessOptions["onGap"]): {
-    handleGap: (gap: Gap & { isPassed?: true }, worker: Worker) => Promise<number | undefined>;
+    handleGap: (gap: Gap, worker: Worker) => Promise<number | undefined>;
     forgetGap: () => void;
   } {
     const [transport, key] = [this.transport, `${this.name}/${consumer}`];
@@ -315,8 +315,8 @@ export class Journal<In = string | NewJournalEntry, Out = unknown> extends Named
     };
     return {
       forgetGap,
-      handleGap: inCurrentContext(async ({ first, last, isPassed }, worker) => {
-        if (handled >= first && !isPassed) return Math.min(handled, last);
+      handleGap: inCurrentContext(async ({ first, last }, worker) => {
+        if (handled >= first) return Math.min(handled, last);
         forgetGap();
         if (!onGap) {
           reportedGaps.raise(transport, key, last);

@@ -19,7 +19,7 @@ export type WorkLine<W> = Timed & (
   | { type: "ready"; ticket: string }
   | { type: "stop"; ticket: string }
   | ({ type: "work" | "gap"; ticket: string } & W)
-  | ({ type: "gap"; ticket?: undefined } & W)
+  | { type: "gap"; ticket?: undefined; first: number; last: number }
   | { type: "beat" }
 );
 
@@ -198,17 +198,14 @@ export class Shift<W> {
       }
       case "gap":
       case "work":
-        if (line.ticket === undefined) return this.#reportPassedGap(line);
+        if (line.ticket === undefined) {
+          throw new CoterieError("retention_gap", `journal entries ${line.first} to ${line.last} ` +
+            "may have been deleted unprocessed, and the cursor has passed them: let your proxy " +
+            "forward the header Coterie-Gaps");
+        }
         this.#track(this.#work(line));
         await this.#lessBusy.until(() => this.#busy.size < (this.#trade.most ?? Infinity));
     }
-  }
-
-  /** A node of 1.3.0 has already moved the cursor, so the next batch must wait for the handler. */
-  async #reportPassedGap(line: W): Promise<void> {
-    const gap = { ...line, isPassed: true };
-    await turnToStart();
-    await perform(this.#transport, this.#trade, gap, new Scope(), this.#report);
   }
 
   #track(task: Promise<void>): void {

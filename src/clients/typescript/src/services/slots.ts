@@ -78,10 +78,10 @@ export class RunSlots {
     return this.#runs.size >= this.#limit;
   }
 
-  /** The number of slots with a run that the cluster no longer counts. It is 0 without a limit. */
+  /** The number of slots with a run of an earlier session. It is 0 without a limit. */
   get hung(): number {
     if (this.#limit === Infinity) return 0;
-    return [...this.#runs].filter(([run, session]) => !session.counts(run)).length;
+    return [...this.#runs.values()].filter((session) => session.ended.aborted).length;
   }
 
   get areAllHung(): boolean {

@@ -41,7 +41,7 @@ export function transactionRequest(transaction: Partial<Transaction>): Request {
   const existing = [ifExists].flat().map((key) => ({ key, exists: true }));
   const conditions = existing.length > 0 ? [...rest.if ?? [], ...existing] : rest.if;
   const fails = enqueue.some((entry) => entry.idempotencyKey && !entry.skipIfDuplicate);
-  // Without the header, entries are skipped anyway. A 1.3.0 node refuses the field.
+  // Without the header, entries are skipped anyway.
   const entries = enqueue.map(({ skipIfDuplicate, ...entry }) => ({
     ...jsonFormOf(encodeEntry(entry)),
     skipIfDuplicate: fails && entry.idempotencyKey && skipIfDuplicate ? true : undefined,

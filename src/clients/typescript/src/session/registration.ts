@@ -45,8 +45,6 @@ export class Registration {
   #confirmed: { concurrency?: number; hung: number; index: number } =
     { concurrency: 0, hung: 0, index: 0 };
   #updates: Promise<unknown> = Promise.resolve();
-  /** Resolves when the latest update has ended, or passive nodes have refused it. */
-  #attempted: Promise<unknown> = Promise.resolve();
   /** The latest batches of results. A new batch waits for the oldest of them. */
   readonly #reports: Promise<unknown>[] = [];
   #batch: { results: string[]; bytes: number; sent: Promise<unknown> } | undefined;
@@ -63,14 +61,13 @@ export class Registration {
 
   /** Sends the combined concurrency of `receivers`, and returns the index of that change. */
   update(onRefusal: (error: Error) => void = ignore): Promise<number> {
-    const refused = new Promise<Error>((resolve) => this.#pendingUpdates.push(resolve));
+    this.#pendingUpdates.push(onRefusal);
     const update = this.#updates.then(() => this.#update()).finally(() => {
       this.lastError = undefined;
       this.#pendingUpdates.shift();
       if (this.#pendingUpdates.length === 0 && this.receivers.size === 0) this.#onUnused();
     });
     this.#updates = update.catch(ignore);
-    this.#attempted = Promise.race([this.#updates, refused.then(onRefusal)]);
     return update;
   }
 
@@ -87,11 +84,6 @@ export class Registration {
     const { what, message, failure, pauseMs, tookMs = 0, stopped } = outcome;
     const content = typeof message === "object" ? { messageHex: hexOf(message) } : { message };
     if (run) {
-      if (what === "requeue") {
-        // The leader would refill a hung slot that the pending updates have yet to report.
-        const all = [...registrations.get(this.#session)?.values() ?? []];
-        await Promise.all(all.map((one) => one.#attempted));
-      }
       const draining = outcome.draining || undefined;
       const { job } = run;
       const body = toJson({ ticket, job, what, ...content, tookMs, stopped, draining, failure });
@@ -168,8 +160,7 @@ const registrations = new WeakMap<Session, Map<string, Registration>>();
 
 /** Returns the session's registration for a queue or runner, and routes its deliveries there. */
 export function registrationOf(session: Session, kind: WorkKind, name: string): Registration {
-  const all = registrations.get(session) ?? new Map<string, Registration>();
-  registrations.set(session, all);
+  const all = registrations.getOrInsertComputed(session, () => new Map());
   session.onDelivery = (delivery) => {
     const from = delivery.entry ? "queues" : "runners";
     const source = delivery.entry?.queue ?? delivery.runner ?? "";
@@ -178,7 +169,6 @@ export function registrationOf(session: Session, kind: WorkKind, name: string): 
     target.deliver(delivery);
   };
   const key = `${kind}/${name}`;
-  const registration = all.get(key) ?? new Registration(session, kind, name, () => all.delete(key));
-  all.set(key, registration);
-  return registration;
+  return all.getOrInsertComputed(key,
+    () => new Registration(session, kind, name, () => all.delete(key)));
 }

@@ -25,8 +25,6 @@ const CLOSE_INTERVAL_MS = 1_000;
 const DRAIN_WAIT_MS = 5;
 /** Renewals and polls depend on the TTL, and not on the client's time limit for calls. */
 const HEARTBEAT = { background: true, singleAttempt: true, timeoutMs: Infinity };
-/** Distinguishes the ticket of an overdue notice from that of its run. */
-const NOTICE_BIT = 1n << 63n;
 /** These errors end a session. */
 const REFUSALS = ["session_ended", "no_token"] as const;
 
@@ -120,9 +118,7 @@ export class Session {
   #timer: NodeJS.Timeout | undefined;
   /** When the clock should next be read, and how late the reads since the last renewal were. */
   #clock = { dueAt: Infinity, lateMs: 0 };
-  #known = new Set<string>();
-  /** The tickets among `#known` for which an overdue notice has arrived. */
-  #overdue = new Set<string>();
+  #known: string[] = [];
   /** The index of the latest poll response that contained no work. */
   #drainedIndex = 0;
   /** The highest index that `drainTo` was called with. */
@@ -495,27 +491,18 @@ export class Session {
     const isDraining = this.#drainedIndex < this.#drainTarget;
     this.#longPoll = isDraining ? undefined : new Scope();
     const waitMs = isDraining ? DRAIN_WAIT_MS : Math.min(Math.floor(this.#grant.ttlMs / 8), 1_000);
-    const body = toJson({ after: this.state.index, known: [...this.#known], waitMs });
+    const body = toJson({ after: this.state.index, known: this.#known, waitMs });
     const response = await this.call<Polled>(
       requiringQuorum({ method: "POST", path: "session/poll", body, waitMs, returns: ["work"] }),
       { signal: this.#longPoll, streak, ...HEARTBEAT },
     );
     this.#accept(response);
     this.hasQuorum = this.wasPolled = true;
-    this.#known = new Set(response.tickets);
+    this.#known = response.tickets;
     const { work } = response;
-    this.#overdue = this.#overdue.intersection(this.#known);
-    for (const { ticket, runner } of work) {
-      if (runner === "") this.#overdue.add(`0.${String(BigInt(ticket.slice(2)) & ~NOTICE_BIT)}`);
-    }
     if (work.length === 0) this.#drainedIndex = response.index;
     this.changed.notify();
     for (const delivery of work) this.onDelivery(delivery);
-  }
-
-  /** Returns whether the cluster still counts a delivery, and is not about to abort it. */
-  counts({ ticket }: Delivery): boolean {
-    return !this.ended.aborted && this.#known.has(ticket) && !this.#overdue.has(ticket);
   }
 
   async #close(): Promise<void> {

@@ -74,7 +74,7 @@ export interface Opened<L extends Line> {
 /** Neither time nor another node mends it. */
 export function isFinal(error: unknown): boolean {
   if (!(error instanceof CoterieError) || error.code === "bad_answer") return true;
-  if (error instanceof Unsupported) return true;
+  if (error instanceof Unsupported || error.code === "retention_gap") return true;
   // The status of these errors may be that of a proxy.
   if (["indeterminate", "unavailable"].includes(error.code) || isProxyLimit(error)) return false;
   return error.status !== undefined && (error.status < 409 || [413, 431].includes(error.status));

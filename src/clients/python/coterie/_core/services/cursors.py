@@ -132,10 +132,8 @@ def check_may_process(client: Client) -> None:
                           "for clients that should share the entries")
 
 
-def gap_or(item: Piece | Gap, batch: Callable[[Piece], T]) -> T | Gap:
+def gap_or(item: Piece, batch: Callable[[Piece], T]) -> T | Gap:
     """Converts an item of a consumer to what the application receives."""
-    if isinstance(item, Gap):
-        return item
     return item.record if isinstance(item.record, Gap) else batch(item)
 
 
@@ -314,14 +312,14 @@ class CursorFeed(SessionFeed):
         self._open_gap: Piece | None = None  # The delivery of `_reported`, until the next read.
         self._turn: object = None  # The reader whose loop is reading or handling a gap.
 
-    async def take(self, timeout: float | None) -> Piece | Gap | None:
+    async def take(self, timeout: float | None) -> Piece | None:
         handled, delivery, self._open_gap = self._reported, self._open_gap, None
         if handled and delivery and not (delivery.is_settled or self._is_closed):
             self._pass(delivery, handled)
         end = monotonic() + (math.inf if timeout is None else timeout)
         while True:
             item = await super().take(end - monotonic())
-            if not (isinstance(item, Piece) and isinstance(gap := item.record, Gap)):
+            if not (item and isinstance(gap := item.record, Gap)):
                 return item
             if not (handled and handled.first <= gap.first <= handled.last):
                 self._open_gap, self._reported = item, gap
@@ -329,7 +327,7 @@ class CursorFeed(SessionFeed):
                 return item
             self._pass(item, handled)
 
-    async def take_in_loop(self, reader: object) -> Piece | Gap | None:
+    async def take_in_loop(self, reader: object) -> Piece | None:
         if self._turn not in (None, reader):
             await self._bell.until(lambda: self._turn is None or self._is_over())
             if self._open_gap and not self._is_over():  # The other loop has exited at this gap.
@@ -345,8 +343,8 @@ class CursorFeed(SessionFeed):
             self._turn = None
             self._bell.ring()
 
-    def put_back(self, item: Piece | Gap) -> None:
-        if isinstance(item, Piece) and item is self._open_gap:
+    def put_back(self, item: Piece) -> None:
+        if item is self._open_gap:
             self._forget(item.record)
         super().put_back(item)
 

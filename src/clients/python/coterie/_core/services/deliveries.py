@@ -17,7 +17,6 @@ from ..transport.retries import Tries, is_committed, passes, stopped_node
 
 MAX_BATCH = 256
 MAX_BATCH_BYTES = 256 << 10
-NOTICE_BIT = 1 << 63  # It distinguishes the ticket of an overdue notice from that of its run.
 
 
 class Source(NamedTuple):
@@ -39,16 +38,13 @@ class Taker(Protocol):
 
     source: Source
     slots: Slots
-    counted: set[str]  # These tickets have no outcome yet, and the cluster still counts them.
+    counted: set[str]  # These tickets have no outcome yet.
 
     def concurrency(self) -> int:
         """Returns the number of slots that the cluster may fill."""
 
     def deliver(self, work: Json) -> SessionWorkItem:
         """Passes a delivery to the worker."""
-
-    def on_poll(self, tickets: set[str]) -> None:
-        """Notifies the worker of the deliveries that the cluster still counts."""
 
 
 @dataclass
@@ -147,11 +143,6 @@ class Deliveries:
 
     def on_poll(self, response: Json) -> None:
         deliveries = response["work"]
-        overdue = {_overdue_ticket(work) for work in deliveries if work.get("runner") == ""}
-        counted = set(response["tickets"]) - overdue
-        for shifts in self._shifts.values():
-            for shift in shifts:
-                shift.on_poll(counted)
         for work in deliveries:
             if work["ticket"] not in self._session.pieces:
                 self._route(work)
@@ -246,10 +237,6 @@ def _registration(source: Source, parameters: Json | None) -> Request:
     if source.kind == "queues":
         return Request("PUT", "session/queues", source.name, {"concurrency": 0})
     return Request("DELETE", "session/runners", source.name)
-
-
-def _overdue_ticket(notice: Json) -> str:
-    return f"0.{int(notice['ticket'].removeprefix('0.')) & ~NOTICE_BIT}"
 
 
 def deliveries_of(session: Session) -> Deliveries:

@@ -182,7 +182,7 @@ class Feed(Generic[T]):
                 continue
             if self._has_begun:
                 if (isinstance(error, (BadArgument, NotAllowed, NotFound, Closed))
-                        or is_too_large(error)):
+                        or is_too_large(error) or error.code == "retention_gap"):
                     raise error
                 if heard and error.code != "no_quorum":
                     log.warning("reconnecting the %s stream for %s: %s", self._request.route,

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Awaitable
 
 from ...errors import Error, Unavailable
-from ...records import DueRun, Gap
+from ...records import DueRun
 from ..common.clock import monotonic
 from ..common.shapes import Json, as_bytes, ms
 from ..common.waiting import Bell
@@ -49,13 +49,6 @@ class SessionShift(Shift):
             if not self._feed.free_slots():
                 for piece in [one for one in self.out.values() if not one.is_taken]:
                     piece.halt()
-
-    def on_poll(self, tickets: set[str]) -> None:
-        # A queue counts each delivery until its result, but an overdue run is aborted before that.
-        if self.source.kind == "runners" and (aborted := self.out.keys() - tickets):
-            self.counted -= aborted
-            self._feed.add_orphans(self.out[ticket] for ticket in aborted)
-            self.update_slots()
 
     def deliver(self, work: Json) -> Piece:
         piece = Piece(self._feed, self, work, self._session.validity)
@@ -186,7 +179,7 @@ class RunnerFeed(DeliveryFeed):
         super().__init__(client, request, source, 1)
         self._readers = 0
 
-    async def take(self, timeout: float | None) -> Piece | Gap | None:
+    async def take(self, timeout: float | None) -> Piece | None:
         pieces = set(self._orphans).union(*(shift.out.values() for shift in self._shifts))
         self._readers += 1
         held = sum(piece.is_taken and not piece.is_settled for piece in pieces)

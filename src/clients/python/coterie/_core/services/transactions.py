@@ -39,7 +39,7 @@ def encode_transaction(steps: Iterable[Step], entries: Iterable[NewTask],
         else:
             checked_name(step.key)
             body["then"].append({"op": _OPS[type(step)], **json_of(step)})
-    if headers:  # Without the header, entries are skipped anyway. A 1.3.0 node refuses the field.
+    if headers:  # Without the header, entries are skipped anyway.
         for entry in skipping:
             entry["skip_if_duplicate"] = True
     return headers, encoded(body)

@@ -8,7 +8,7 @@ import math
 import sys
 import weakref
 from dataclasses import dataclass
-from typing import Any, Awaitable, Iterable, Union
+from typing import Any, Awaitable, Iterable
 
 from ..._outcomes import Failure
 from ...errors import Error, LockLost
@@ -310,7 +310,7 @@ def _record_in(line: Json) -> Any:
     return parse(DueRun, line["run"]) if "run" in line else parse(Asked, line["question"])
 
 
-class WorkFeed(Feed[Union[Piece, Gap]]):
+class WorkFeed(Feed[Piece]):
     def __init__(self, client: Client, request: Request, stays_at_node: bool = False,
                  slots: int = sys.maxsize) -> None:
         super().__init__(client, request)
@@ -325,21 +325,20 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
         self._orphans: weakref.WeakSet[Piece] = weakref.WeakSet()  # No node counts these any more.
         self._had_orphans = False  # The garbage collector removes an orphan without a notification.
 
-    async def take(self, timeout: float | None) -> Piece | Gap | None:
+    async def take(self, timeout: float | None) -> Piece | None:
         self._reads += 1
         if self._had_orphans:
             self._had_orphans = bool(self._orphans)
             self._bell.ring()
-        while isinstance(item := await super().take(timeout), Piece):
+        while item := await super().take(timeout):
             if not item.stop.is_set():
                 item.is_taken, item.taken_at, item.since = True, self._reads, monotonic()
                 return item
             item.send(Outcome("requeue"))  # Its lease ran out while the process was paused.
-        return item
+        return None
 
-    def put_back(self, item: Piece | Gap) -> None:
-        if isinstance(item, Piece):
-            item.is_taken = False
+    def put_back(self, item: Piece) -> None:
+        item.is_taken = False
         super().put_back(item)
 
     def offer(self, piece: Piece) -> None:
@@ -387,10 +386,12 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
             if self._stays_at_node:
                 self._only_at = self.client.cursor_node = connection.node
             self._on_ready()
-        elif kind == "gap" and "ticket" not in line:  # A 1.3 node has already moved the cursor.
-            self._items.append(parse(Gap, line))
-            self._bell.ring()
-            await self._bell.until(lambda: len(self._items) < MOST_WAITING)
+        elif kind == "gap" and "ticket" not in line:
+            error = Error(f"journal entries {line['first']} to {line['last']} may have been "
+                          "deleted unprocessed, and the cursor has passed them: let your proxy "
+                          "forward the header Coterie-Gaps", {"code": "retention_gap"})
+            log.error("the consumer of journal %s stops: %s", self.name, error)
+            raise error
         shift = self._stream
         if not shift:
             return
@@ -399,7 +400,7 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
         if kind == "stop" and line["ticket"] in shift.out:
             shift.out[line["ticket"]].is_stopped_by_node = True
             self._halt(shift.out[line["ticket"]])
-        elif kind in ("work", "gap") and "ticket" in line:
+        elif kind in ("work", "gap"):
             piece = Piece(self, shift, line, shift.validity if "valid_ms" in line else None)
             if (self._is_closed or shift.is_spoiled or piece.stop.is_set()
                     or not self._has_room_for(piece)):
@@ -449,7 +450,7 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
         self._bell.ring()
 
     def _drop_waiting(self, shift: Shift) -> None:
-        others = [item for item in self._items if isinstance(item, Gap) or item._shift is not shift]
+        others = [item for item in self._items if item._shift is not shift]
         self._items.clear()
         self._items.extend(others)
 
@@ -475,8 +476,6 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
 
     async def _close(self) -> None:
         try:
-            for gap in (item for item in self._items if isinstance(item, Gap)):
-                log.error("the consumer of journal %s closed without handling %s", self.name, gap)
             await gather(map(self._end_shift, self._shifts))
         finally:
             self.client.workers.discard(self._drain)

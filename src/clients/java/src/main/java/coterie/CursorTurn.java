@@ -187,8 +187,7 @@ final class CursorTurn implements Session.Participant, Feed.Reader {
   }
 
   private void offerGap(long last) {
-    offer(Json.of(Map.of("type", "gap", "first", position + 1, "last", last, "more", true,
-        "ticket", "cursor")));
+    offer(Json.of(Map.of("type", "gap", "first", position + 1, "last", last, "more", true)));
   }
 
   private void offer(Json line) {

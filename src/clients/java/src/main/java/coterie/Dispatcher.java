@@ -12,7 +12,6 @@ import java.util.ArrayDeque;
 import java.util.Comparator;
 import java.util.Deque;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -42,13 +41,10 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
   private final Map<Registration, Offer> counted = new LinkedHashMap<>();
   private final Set<Registration> changes = new LinkedHashSet<>();
   private final Map<Object, WorkItem> deliveries = new HashMap<>();
-  /** The deliveries that no worker has yet. A run can wait here for a slot or for a change. */
+  /** The deliveries that no worker has yet. A run can wait here for a slot. */
   private final Deque<WorkItem> unassigned = new ArrayDeque<>();
   /** The slots that all runners share, or null if the client has no limit of its own. */
   private final Integer runSlots;
-  /** The tickets of the runs that the cluster aborts once their notices have been answered. */
-  private final Set<Object> overdue = new HashSet<>();
-  private List<?> tickets = List.of();
   private Write lastChange;
   private long lastChangeIndex;
   private boolean changing;
@@ -106,8 +102,6 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
   public void onPoll(Json response) {
     var work = response.objects("work", Function.identity());
     work.forEach(this::receive);
-    tickets = response.list("tickets");
-    overdue.retainAll(tickets);
     updateSlots();
     if (members.isEmpty() && deliveries.isEmpty() && work.isEmpty()
         && response.number("index") >= lastChangeIndex) {
@@ -151,11 +145,6 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
     if (deliveries.putIfAbsent(item.ticket(), item) != null) {
       return;
     }
-    if (line.has("run") && line.text("runner").isEmpty()) {
-      // A notice has the ticket of its run, with the highest bit set.
-      long number = Long.parseUnsignedLong(line.text("ticket").substring("0.".length()));
-      overdue.add("0." + (number & Long.MAX_VALUE));
-    }
     // A renewal may have brought the stop request before the poll brought the delivery.
     if (session.state().stop().contains(item.ticket())) {
       stop(item);
@@ -177,15 +166,9 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
         .filter(member -> counted.get(member).concurrency() > 0).map(member -> member.worker)
         .max(Comparator.comparingInt(Worker::freeSlots));
     boolean isLimited = item.takesRunSlot() && runSlots != null;
-    if (!session.state().active() || item.wasAskedToStop()) {
+    if (!session.state().active() || item.wasAskedToStop() || worker.isEmpty()
+        || isLimited && hungRuns() >= runSlots) {
       item.report(Result.requeue(), () -> { });
-    } else if (worker.isEmpty() || isLimited && hungRuns() >= runSlots) {
-      // The leader would refill a hung slot that the pending changes have yet to report.
-      if (isLimited && changing) {
-        unassigned.add(item);
-      } else {
-        item.report(Result.requeue(), () -> { });
-      }
     } else if (isLimited && runs().count() >= runSlots) {
       unassigned.add(item);
     } else {
@@ -212,8 +195,7 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
   }
 
   private long hungRuns() {
-    return runs().filter(run -> run.origin() != this || !tickets.contains(run.ticket())
-        || overdue.contains(run.ticket())).count();
+    return runs().filter(run -> run.origin() != this).count();
   }
 
   private Stream<Registration> membersFor(Registration.Target target) {

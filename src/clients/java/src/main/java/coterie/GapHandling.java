@@ -1,6 +1,7 @@
 package coterie;
 
 import coterie.internal.Json;
+import coterie.internal.Problem;
 import java.util.Map;
 
 /**
@@ -25,7 +26,7 @@ final class GapHandling {
    * this line. It must be called for each batch and gap.
    */
   Result acknowledgeEarlier(Json line) {
-    if (earlier != null && awaitsResult(line) && Journal.Gap.of(line).first() <= earlier.last()) {
+    if (earlier != null && isGap(line) && Journal.Gap.of(line).first() <= earlier.last()) {
       return Result.doneUpTo(earlier.last());
     }
     reported.remove(cursor, earlier);
@@ -35,14 +36,20 @@ final class GapHandling {
 
   /** Records that onGap has returned for this line, or that the call ends with its GapException. */
   void onReported(Json line) {
-    if (awaitsResult(line)) {
+    if (isGap(line)) {
       earlier = Journal.Gap.of(line);
       reported.put(cursor, earlier);
     }
   }
 
-  /** A node of the previous release sends no ticket, and has already moved its cursor. */
-  private static boolean awaitsResult(Json line) {
-    return line.text("type").equals("gap") && line.has("ticket");
+  /** Returns the error for a gap without a ticket. */
+  static Problem passedGap(Json line) {
+    return new Problem("retention_gap", "journal entries " + line.number("first") + " to "
+        + line.number("last") + " may have been deleted unprocessed, and the cursor has passed "
+        + "them: let your proxy forward the header Coterie-Gaps");
+  }
+
+  private static boolean isGap(Json line) {
+    return line.text("type").equals("gap");
   }
 }

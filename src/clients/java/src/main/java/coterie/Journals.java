@@ -160,17 +160,13 @@ public final class Journals {
       });
       var line = calls.await(first);
       // Otherwise, the node would begin another batch after the result.
-      if (line == null || line.has("ticket")) {
-        tell(Result.done(), ready);
-      }
+      tell(Result.done(), ready);
       return line == null ? Calls.join(last) : line;
     }
 
     @Override
     public void finish(Json line, Result result) {
-      if (line.has("ticket")) {
-        tell(result, line.text("ticket"));
-      }
+      tell(result, line.text("ticket"));
     }
 
     private void tell(Result result, String ticket) {
@@ -197,6 +193,10 @@ public final class Journals {
       var type = line.text("type");
       if (type.equals("ready")) {
         ready = line.text("ticket");
+      } else if (type.equals("gap") && !line.has("ticket")) {
+        var why = GapHandling.passedGap(line);
+        first.fail(why);
+        last.fail(why);
       } else if ((type.equals("work") || type.equals("gap")) && !first.complete(line)) {
         last.complete(line);
       }

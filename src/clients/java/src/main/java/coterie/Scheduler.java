@@ -66,7 +66,7 @@ public final class Scheduler {
 
     /**
      * Returns a copy of the job's whole definition. Scheduling it changes nothing. It is present
-     * only in the result of {@link Scheduler#getJobDetails}, from a node of version 2.0 or later.
+     * only in the result of {@link Scheduler#getJobDetails}.
      */
     public Optional<JobConfig> definition() {
       return Optional.of(Extensions.of(this)).filter(fields -> fields.has("definition"))

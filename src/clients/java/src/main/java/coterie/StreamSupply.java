@@ -42,7 +42,7 @@ final class StreamSupply implements Worker.Supply, Feed.Reader {
         closeIfOver();
         then.run();
       };
-      if (down || item.isPassedGap()) {
+      if (down) {
         transport.loop().post(forget);
       } else {
         tell(this, key, result, forget);
@@ -128,6 +128,8 @@ final class StreamSupply implements Worker.Supply, Feed.Reader {
     var ticket = line.text("ticket");
     if (type.equals("ready")) {
       shift.ticket = ticket;
+    } else if (type.equals("gap") && !line.has("ticket")) {
+      worker.onFailed(GapHandling.passedGap(line));
     } else if (type.equals("work") || type.equals("gap")) {
       var item = new WorkItem(line, length, new Lease(transport, () -> { }), shift);
       shift.items.put(ticket, item);

@@ -221,7 +221,7 @@ public final class Transaction {
   private void applyDuplicateRule(List<Map<String, Object>> enqueued, Request request) {
     var keyed = IntStream.range(0, entries.size()).filter(i -> enqueued.get(i).containsKey("key"))
         .boxed().collect(Collectors.partitioningBy(i -> entries.get(i).item().skipsIfDuplicate()));
-    // Without the header, entries are skipped anyway. A 1.3.0 node refuses the field.
+    // Without the header, entries are skipped anyway.
     if (!keyed.get(false).isEmpty()) {
       request.header("Coterie-If-Duplicate", "fail");
       keyed.get(true).forEach(i -> enqueued.get(i).put("skip_if_duplicate", true));

@@ -74,11 +74,6 @@ final class WorkItem {
     return line.text("type").equals("gap");
   }
 
-  /** A node of the previous release sends a gap only once, and without a ticket. */
-  boolean isPassedGap() {
-    return isGap() && !line.has("ticket");
-  }
-
   void start(BooleanSupplier lockRefusal) {
     sawLockRefusal = lockRefusal;
     started = true;

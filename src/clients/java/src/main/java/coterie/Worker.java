@@ -232,11 +232,10 @@ final class Worker implements Subscription, Client.Part {
   void advance() {
     while (!waiting.isEmpty()) {
       var item = waiting.peek();
-      boolean goesBack = !item.isPassedGap() && (handsBack || !item.lease().isValid()
-          || waiting.size() > Math.max(MOST_WAITING, atATime) || waitingBytes > MOST_WAITING_BYTES);
+      boolean goesBack = handsBack || !item.lease().isValid()
+          || waiting.size() > Math.max(MOST_WAITING, atATime) || waitingBytes > MOST_WAITING_BYTES;
       boolean awaitsActivation = client.state() == Instance.State.ACTIVATING && followsInstance();
-      if (!goesBack
-          && (running.size() >= atATime || awaitsActivation || closing && !item.isPassedGap())) {
+      if (!goesBack && (running.size() >= atATime || awaitsActivation || closing)) {
         break;
       }
       waitingBytes -= waiting.remove().length();
@@ -288,7 +287,7 @@ final class Worker implements Subscription, Client.Part {
     var result = Result.retry("the handler failed");
     var lease = item.lease();
     item.runsOn(Thread.currentThread());
-    boolean begins = lease.isValid() || item.isPassedGap();
+    boolean begins = lease.isValid();
     try {
       result = Objects.requireNonNull(
           begins ? task.run(item.line(), lease.lost()) : Result.requeue(), NULL_RESULT);
