@@ -16,7 +16,8 @@ cpp = meson.get_compiler('cpp')
 if cpp.get_id() == 'gcc' and cpp.version().version_compare('<16')
   error('coterie needs GCC 16 or later, but g++ is @0@: set CXX, or let tools/up install it from conda-forge'.format(cpp.version()))
 endif
-add_project_arguments('-Wshadow', '-Wconversion', '-Wno-sign-conversion', language: 'cpp')
+# With optimization, the last two warn falsely of code in std::optional and std::stable_sort.
+add_project_arguments('-Wshadow', '-Wconversion', '-Wno-sign-conversion', '-Wno-maybe-uninitialized', '-Wno-array-bounds', language: 'cpp')
 
 # Applications need this macro too, for the check in coterie/abi.hpp. Meson has cpp_debugstl for g++ only.
 abi_arguments = cpp.get_id() == 'gcc' and get_option('cpp_debugstl') ? ['-DCOTERIE_DEBUG_CONTAINERS'] : []
