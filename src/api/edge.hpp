@@ -27,6 +27,19 @@ struct maker {
   static auto failure_of(const CallResult& r) {
     return r.failure_;
   }
+  /// Starts an async_call whose result goes to `f` on any thread, without an executor.
+  template <class Call>
+  static auto begin(Call call, typename Call::finish f) {
+    return std::move(call).begin(std::move(f));
+  }
+  /// Returns an async_call that starts `inner`. `convert` turns its completion callback into one for `inner`.
+  template <class Call, class Inner, class Convert>
+  static Call adapt(Inner inner, Convert convert) {
+    auto begin_inner = [begin = std::move(inner.begin_), convert](auto limit, typename Call::finish f) {
+      return begin(limit, convert(std::move(f)));
+    };
+    return Call(std::move(begin_inner), std::move(inner.callbacks_), inner.is_harmless_);
+  }
   /// Returns a class derived from opaque_result. Its functions must call contents_of() with the same `Contents`.
   template <class Result, class Contents>
   static Result wrap(Contents contents) {

@@ -88,7 +88,7 @@ errand<std::vector<queue_entry>> entries_aside(const std::string& name, std::uin
       [page_of_aside, max, all = entries()](result<wire::entry_list> page) mutable -> next_step<entries> {
         if (!page) return tl::unexpected(std::move(page.error()));
         for (auto& e : page->entries) all.push_back(entry_of(std::move(e)));
-        if (page->more && all.size() < max) return page_of_aside(page->next, max - all.size());
+        if (page->more && all.size() < max) return wire::request(page_of_aside(page->next, max - all.size()));
         return result<entries>(std::move(all));
       });
 }

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "api/core/host_calls.hpp"
+#include "api/edge.hpp"
 #include "coterie/coterie.h"
 #include "coterie/node.hpp"
 
@@ -177,7 +178,7 @@ pending_call complete_with(const std::shared_ptr<coterie_call>& call, async_call
     const int code = guarded([&] { g = convert(std::move(r.value())); });
     call->end(code, code == COTERIE_OK ? "" : coterie_why(), std::move(g));
   };
-  return std::move(operation).start(on_result, [](const std::function<void()>& f) { f(); });
+  return detail::maker::begin(std::move(operation), on_result);
 }
 
 /// `make` takes the node and returns an async_call, for complete_with().

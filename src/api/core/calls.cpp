@@ -173,4 +173,9 @@ result<calls::stream> calls::open_anywhere(wire::request r, on_answer rest) {
   return stream{id, std::move(first)};
 }
 
+result<untyped_value> calls::run(untyped_errand e) {
+  while (e.first.request.has_value()) e.first = e.read(ask_any(std::move(e.first.request), e.patience));
+  return std::move(e.first.outcome);
+}
+
 }  // namespace coterie::detail

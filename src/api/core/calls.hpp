@@ -7,7 +7,6 @@
 #include <shared_mutex>
 #include <tuple>
 #include <utility>
-#include <variant>
 
 #include "api/core/errand.hpp"
 #include "api/core/host_calls.hpp"
@@ -65,9 +64,7 @@ class calls {
   }
   template <class T>
   result<T> wait_for(errand<T> e) {
-    while (auto* request = std::get_if<wire::request>(&e.first))
-      e.first = e.read(ask_any(std::move(*request), e.patience));
-    return std::get<result<T>>(std::move(e.first));
+    return typed<T>(run(std::move(e)));
   }
   struct stream {
     engine::call_id id;
@@ -83,6 +80,7 @@ class calls {
 
  private:
   std::shared_ptr<runtime::driver> driver() const;
+  result<untyped_value> run(untyped_errand);
 
   const host_calls& host_;
   const runtime::birthplace born_;

@@ -2,11 +2,12 @@
 // that wait (calls::wait_for) and for those that don't (under_way.hpp). Knows no threads.
 #pragma once
 
+#include <any>
+#include <concepts>
 #include <functional>
 #include <optional>
 #include <type_traits>
 #include <utility>
-#include <variant>
 
 #include "base/result.hpp"
 #include "coterie/common.hpp"
@@ -14,32 +15,65 @@
 
 namespace coterie::detail {
 
-/// The result, or what is to be asked for it.
+/// The value of a call of any type, so that the code that runs errands is compiled once. It is empty for void.
+struct untyped_value {
+  std::any held{};
+};
+
+/// The next request of an errand or, if that is empty, its result.
+struct untyped_step {
+  wire::request request{};
+  result<untyped_value> outcome{};
+};
+
+/// A reader returns a request, a failure or a result as it is.
 template <class T>
-using next_step = std::variant<result<T>, wire::request>;
+struct next_step : untyped_step {
+  next_step(wire::request r) : untyped_step{std::move(r)} {}
+  next_step(tl::unexpected<failure> f) : untyped_step{.outcome = std::move(f)} {}
+  next_step(result<T> r) {
+    if (!r)
+      outcome = tl::unexpected(std::move(r.error()));
+    else if constexpr (!std::is_void_v<T>)
+      outcome->held = std::move(*r);
+  }
+};
+
+struct untyped_errand {
+  untyped_step first;
+  /// Gets each answer; on the loop thread where nobody waits. So it neither waits nor calls the host.
+  std::function<untyped_step(result<wire::response>)> read{};
+  /// Something may have changed even if the call is cancelled.
+  bool has_effect = first.request.has_value() && traits_of(first.request).writes();
+  std::optional<ms> patience{};
+};
 
 template <class T>
-struct errand {
-  using reader = std::function<next_step<T>(result<wire::response>)>;
-  errand(wire::request what, reader r)
-      : has_effect(traits_of(what).writes()), first(std::move(what)), read(std::move(r)) {}
+struct errand : untyped_errand {
+  template <class Read>
+    requires std::same_as<std::invoke_result_t<Read&, result<wire::response>>, next_step<T>>
+  errand(wire::request what, Read r) : untyped_errand{{std::move(what)}, std::move(r)} {}
   /// Nothing has to be asked.
-  explicit errand(result<T> known) : first(std::move(known)) {}
+  explicit errand(result<T> known) : untyped_errand{next_step<T>(std::move(known))} {}
   // NOLINTNEXTLINE(google-explicit-constructor): a refusal is returned as it is from functions with a result
-  errand(tl::unexpected<failure> refusal) : first(result<T>(std::move(refusal))) {}
+  errand(tl::unexpected<failure> refusal) : untyped_errand{{.outcome = std::move(refusal)}} {}
 
   /// For each request, instead of the node's call_timeout and of what the caller has said.
   errand&& with_patience(ms limit) && {
     patience = limit;
     return std::move(*this);
   }
-
-  bool has_effect = false;  ///< Something may have changed even if the call is cancelled.
-  next_step<T> first;
-  /// Gets each answer; on the loop thread where nobody waits. So it neither waits nor calls the host.
-  reader read{};
-  std::optional<ms> patience{};
 };
+
+/// Restores the type of an errand's result.
+template <class T>
+result<T> typed(result<untyped_value> r) {
+  if (!r) return tl::unexpected(std::move(r.error()));
+  if constexpr (std::is_void_v<T>)
+    return {};
+  else
+    return std::any_cast<T>(std::move(r->held));
+}
 
 /// A response of another type is an error.
 template <class Response>

@@ -185,7 +185,7 @@ bool life::wait_ready(ms timeout) {
   const auto e = until_ready(timeout);
   for (;;) {
     auto next = e.read(calls_.ask_any(wire::get_status{}, {}));
-    if (auto* is_ready = std::get_if<result<bool>>(&next)) return runtime::or_throw(std::move(*is_ready));
+    if (!next.request.has_value()) return runtime::or_throw(typed<bool>(std::move(next.outcome)));
     std::unique_lock lock(state_mutex_);
     state_changed_.wait_until(lock, std::min(until, std::chrono::steady_clock::now() + between_looks));
   }

@@ -83,4 +83,50 @@ void under_way::end_as_closed() noexcept {
                      [&] { tell_failure(failure_for_host(node_closed(true))); });
 }
 
+namespace {
+
+class errand_under_way final : public under_way {
+ public:
+  errand_under_way(std::shared_ptr<node_core> n, terms t, decltype(untyped_errand::read) r, finish<untyped_value> f)
+      : under_way(std::move(n), t), read_(std::move(r)), finish_(std::move(f)) {}
+  ~errand_under_way() override { end_as_closed(); }
+
+ private:
+  void on_answer(result<wire::response> r) override {
+    untyped_step next;
+    if (!unless_over([&] { return !(next = read_(std::move(r))).request.has_value(); })) return;
+    if (next.request.has_value())
+      ask_again(std::move(next.request));
+    else
+      std::exchange(finish_, nullptr)(result_for_host(std::move(next.outcome)));
+  }
+  void tell_failure(call_failure f) override {
+    std::exchange(finish_, nullptr)(failed_call<untyped_value>(std::move(f)));
+  }
+
+  decltype(untyped_errand::read) read_;
+  finish<untyped_value> finish_;
+};
+
+}  // namespace
+
+pending_call begin_untyped(const std::shared_ptr<node_core>& n, untyped_errand e, under_way::terms t,
+                           finish<untyped_value> f) {
+  if (!e.first.request.has_value()) {
+    f(result_for_host(std::move(e.first.outcome)));
+    return {};
+  }
+  if (e.patience) t.limit = bounded(*e.patience);
+  const auto u = std::make_shared<errand_under_way>(n, t, std::move(e.read), std::move(f));
+  u->ask(std::move(e.first.request));
+  return made<pending_call>(u);
+}
+
+async_call<untyped_value> not_waiting_untyped(const std::shared_ptr<node_core>& n, untyped_errand e) {
+  const auto stays = e.has_effect ? effect::some : effect::none;
+  return beginning_with<untyped_value>(*n, stays, [n, e = std::move(e)](std::optional<ms> limit, auto f) mutable {
+    return begin_untyped(n, std::move(e), {limit}, std::move(f));
+  });
+}
+
 }  // namespace coterie::detail

@@ -107,28 +107,6 @@ class under_way : public call_state, public std::enable_shared_from_this<under_w
   bool is_over_ = false, has_hung_up_ = false;
 };
 
-template <class T>
-class errand_under_way final : public under_way {
- public:
-  errand_under_way(std::shared_ptr<node_core> n, terms t, typename errand<T>::reader r, finish<T> f)
-      : under_way(std::move(n), t), read_(std::move(r)), finish_(std::move(f)) {}
-  ~errand_under_way() override { end_as_closed(); }
-
- private:
-  void on_answer(result<wire::response> r) override {
-    std::optional<next_step<T>> next;
-    if (!unless_over([&] { return std::holds_alternative<result<T>>(next.emplace(read_(std::move(r)))); })) return;
-    if (auto* request = std::get_if<wire::request>(&*next))
-      ask_again(std::move(*request));
-    else
-      std::exchange(finish_, nullptr)(result_for_host(std::get<result<T>>(std::move(*next))));
-  }
-  void tell_failure(call_failure f) override { std::exchange(finish_, nullptr)(failed_call<T>(std::move(f))); }
-
-  typename errand<T>::reader read_;
-  finish<T> finish_;
-};
-
 /// What stays of a call that is cancelled.
 enum class effect { none, some };
 
@@ -158,24 +136,25 @@ async_call<T> beginning_with(const node_core& n, effect e, Begin begin) {
   return made<async_call<T>>(std::move(begin_tracked), callbacks, e == effect::none);
 }
 
+/// Returns a function that restores the type of an errand's result, and passes it to `f`.
+template <class T>
+finish<untyped_value> untyped(finish<T> f) {
+  return [f = std::move(f)](call_result<untyped_value> r) {
+    f(r ? result_for_host(typed<T>(std::move(r.value()))) : failed_call<T>(maker::failure_of(r)));
+  };
+}
+
+pending_call begin_untyped(const std::shared_ptr<node_core>&, untyped_errand, under_way::terms, finish<untyped_value>);
+async_call<untyped_value> not_waiting_untyped(const std::shared_ptr<node_core>&, untyped_errand);
+
 template <class T>
 pending_call begin_errand(const std::shared_ptr<node_core>& n, errand<T> e, under_way::terms t, finish<T> f) {
-  if (auto* known = std::get_if<result<T>>(&e.first)) {
-    f(result_for_host(std::move(*known)));
-    return {};
-  }
-  if (e.patience) t.limit = bounded(*e.patience);
-  const auto u = std::make_shared<errand_under_way<T>>(n, t, std::move(e.read), std::move(f));
-  u->ask(std::get<wire::request>(std::move(e.first)));
-  return made<pending_call>(u);
+  return begin_untyped(n, std::move(e), t, untyped(std::move(f)));
 }
 
 template <class T>
 async_call<T> not_waiting(const std::shared_ptr<node_core>& n, errand<T> e) {
-  const auto stays = e.has_effect ? effect::some : effect::none;
-  return beginning_with<T>(*n, stays, [n, e = std::move(e)](std::optional<ms> limit, finish<T> f) mutable {
-    return begin_errand(n, std::move(e), {limit}, std::move(f));
-  });
+  return maker::adapt<async_call<T>>(not_waiting_untyped(n, std::move(e)), untyped<T>);
 }
 
 }  // namespace coterie::detail
