@@ -21,7 +21,7 @@ constexpr std::size_t max_kinds = 3;
 std::string requests_among(std::span<const engine::event> events) {
   std::map<std::string_view, std::size_t> counts;
   for (const auto& e : events)
-    if (const auto* c = std::get_if<engine::call>(&e)) ++counts[c->what.type().name()];
+    if (const auto* c = std::get_if<engine::call>(&e)) ++counts[c->what.type().name];
   std::vector<std::pair<std::size_t, std::string_view>> order;
   for (const auto& [kind, n] : counts) order.emplace_back(n, kind);
   std::sort(order.begin(), order.end(), std::greater<>());

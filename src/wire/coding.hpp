@@ -273,9 +273,8 @@ void require_room(const L& list) {
 template <class L, class Get>
 auto get_list(L list, Get get_one) {
   require_room(list);
-  std::vector<decltype(get_one(list[0]))> out;
-  out.reserve(list.size());
-  for (auto v : list) out.push_back(get_one(v));
+  std::vector<decltype(get_one(list[0]))> out(list.size());
+  for (capnp::uint i = 0; i < list.size(); ++i) out[i] = get_one(list[i]);
   return out;
 }
 /// Elements through the get() of their types.

@@ -79,8 +79,8 @@ T at_most(T n, std::type_identity_t<T> max) {
 template <class T>
 void get_each(auto list, std::vector<T>& values, auto get_one) {
   require_room(list);
-  values.reserve(list.size());
-  for (auto from : list) get_one(from, values.emplace_back());
+  values = std::vector<T>(list.size());
+  for (capnp::uint i = 0; i < list.size(); ++i) get_one(list[i], values[i]);
 }
 template <class T, std::size_t N>
 void get_each(auto list, std::array<T, N>& values, auto get_one) {

@@ -22,7 +22,7 @@ struct response_list {};
 
 /// Returns the unqualified name of a type, such as list_jobs.
 template <class T>
-std::string_view type_name() {
+consteval std::string_view type_name() {
   std::string_view s = __PRETTY_FUNCTION__;  // "... [with T = coterie::wire::list_jobs; ...]"
   s.remove_prefix(s.find("T = ") + 4);
   s = s.substr(0, s.find_first_of(";]"));
@@ -33,7 +33,7 @@ struct request_descriptor : descriptor<request_list> {
   template <declared_request T>
   constexpr explicit request_descriptor(std::type_identity<T> type)
       : descriptor(type),
-        name(type_name<T>),
+        name(type_name<T>()),
         traits([](const void* r) { return static_cast<const T*>(r)->traits(); }),
         payload_size([]([[maybe_unused]] const void* r) -> std::size_t {
           if constexpr (requires { &T::payload_size; }) return static_cast<const T*>(r)->payload_size();
@@ -44,7 +44,7 @@ struct request_descriptor : descriptor<request_list> {
           return 0;
         }) {}
 
-  std::string_view (*name)();
+  std::string_view name;
   operation (*traits)(const void*);
   std::size_t (*payload_size)(const void*);
   std::size_t (*response_limit)(const void*);

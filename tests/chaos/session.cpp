@@ -91,7 +91,7 @@ outcome session::ask(const wire::request& r, milliseconds patience) {
         o.what = std::move(a->what);
       return o;
     }
-    silent(o.call, r.type().name());
+    silent(o.call, r.type().name);
   } catch (const command::command_error&) {  // the node went away: whatever it did before
   }
   o.returned = now_ns();

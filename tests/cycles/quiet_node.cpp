@@ -53,7 +53,7 @@ quiet_node::quiet_node(const std::filesystem::path& directory, const options& o,
 
 engine::call_id quiet_node::start(wire::request r, const machine::client_header& client) {
   const auto id = ++last_call_;
-  const auto type = r.type().name();
+  const auto type = r.type().name;
   sent.insert(type);
   calls_.emplace(id, open_call{type});
   r.client = client;

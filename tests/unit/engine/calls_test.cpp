@@ -107,7 +107,7 @@ TEST_CASE("a node without a log refuses exactly what needs one") {
   o.gossip_only = true;
   for_each_request([&](const wire::request& r) {
     test::nodes w(1, o);
-    INFO(r.type().name());
+    INFO(r.type().name);
     const auto code = refusal(w.ask(0, r, 20ms));
     if (traits_of(r).needs != wire::prerequisite::none && !holds_alternative<wire::remove_node>(r))
       REQUIRE(code == errc::unavailable);
@@ -124,7 +124,7 @@ TEST_CASE("before the cluster is formed what reads the log here is refused at on
                               holds_alternative<wire::client_open>(r);
     test::nodes w(3);
     REQUIRE(w[0].look().raft == nullptr);
-    INFO(r.type().name());
+    INFO(r.type().name);
     REQUIRE((refusal(w.ask(0, r, 20ms)) == errc::unavailable) ==
             (has_fallback || traits_of(r).needs >= wire::prerequisite::formed_cluster));
   });
@@ -188,7 +188,7 @@ TEST_CASE("a node that stops takes only what ends or looks") {
     REQUIRE(w.run_until([&] { return !locks_in(*w[0].look().machine).all().empty(); }));
     w.run(100ms);
     w.call(0, wire::stop_node{});  // goes on while the lock is held
-    INFO(r.type().name());
+    INFO(r.type().name);
     const auto code = refusal(w.ask(0, r, 10ms));
     if (traits_of(r).while_stopping())
       REQUIRE(code != errc::closed);

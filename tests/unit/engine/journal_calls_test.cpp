@@ -46,7 +46,7 @@ TEST_CASE("no journal call takes a name that no journal can have") {
         wire::request(wire::reset_journal{"Bad"}), wire::request(wire::begin_process{"Bad"}),
         wire::request(wire::watch_journal{"Bad"}), wire::request(wire::append_journal{"Bad", "", {{"t", "m"}}}),
         wire::request(wire::keep_journal{"Bad", 1h})}) {
-    INFO(r.type().name());
+    INFO(r.type().name);
     REQUIRE(refusal(w.ask(0, r)) == errc::bad_name);
   }
 }
