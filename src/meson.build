@@ -8,7 +8,7 @@ layers = ['base', 'calendar', 'zones', 'raft', 'swim', 'machine', 'wire', 'kerne
 service_names = ['clients', 'jobs', 'journals', 'kv', 'locks', 'messages', 'queues', 'snapshots', 'tokens', 'transactions']
 
 # Compiles up to this many files of a layer as one: a first build is much faster, and a later one slower.
-merged = get_option('merged') ? ['unity=on', 'unity_size=56'] : []
+merged = get_option('merged') ? ['unity=on', 'unity_size=80'] : []
 
 src_include = include_directories('.', '../include')
 layer_libraries = []
