@@ -7,6 +7,7 @@
 
 #include "api/core/callback_owner.hpp"
 #include "api/edge.hpp"
+#include "base/sort.hpp"
 
 namespace coterie {
 
@@ -68,7 +69,7 @@ class member_watch : public std::enable_shared_from_this<member_watch> {
     member_event e;
     if (std::exchange(has_overflowed_, false)) {
       for (const auto& [id, m] : view_) e.members.push_back(m);
-      std::ranges::stable_sort(e.members, {}, &member::name);
+      sort_by(e.members, &member::name);
     } else if (!waiting_.empty()) {
       e = std::move(waiting_.front());
       waiting_.pop_front();

@@ -8,6 +8,7 @@
 #include "api/core/callback_owner.hpp"
 #include "api/core/under_way.hpp"
 #include "base/assert.hpp"
+#include "base/sort.hpp"
 #include "services/messages/protocol.hpp"
 #include "threads/call_limit.hpp"
 
@@ -38,7 +39,7 @@ engine::call_id gather(detail::node_core& n, wire::ask_nodes q, std::optional<ms
         if (const auto* a = get_if<wire::node_answer>(&r)) all.push_back(*a);
         if (!last) return;
         if (const auto* f = get_if<failure>(&r)) return done(tl::unexpected(*f));
-        std::ranges::sort(all, {}, &wire::node_answer::node);
+        sort_by(all, &wire::node_answer::node);
         done(std::move(all));
       },
       timeout);

@@ -9,6 +9,7 @@ sources = files(
   'hash.cpp',
   'memory_budget.cpp',
   'secret_text.cpp',
+  'sort.cpp',
   'spelling.cpp',
   'text_encoding.cpp',
   'time_text.cpp',

@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "base/sort.hpp"
+
 namespace coterie::net {
 
 bool strangers::add(const std::string& host, std::string what, clock::time_point now) {
@@ -25,7 +27,7 @@ std::vector<std::string> strangers::lately(clock::time_point now) const {
     if (e.last + kept_for >= now)
       found.emplace_back(e.count, fmt::format("{} {} ({} times, the last {} s ago)", who.first, who.second, e.count,
                                               std::chrono::duration_cast<std::chrono::seconds>(now - e.last).count()));
-  std::ranges::stable_sort(found, std::greater(), &std::pair<std::uint64_t, std::string>::first);
+  sort_by(found, &std::pair<std::uint64_t, std::string>::first, std::greater());
   found.resize(std::min(found.size(), max_told));
   std::vector<std::string> out;
   for (auto& f : found) out.push_back(std::move(f.second));

@@ -4,6 +4,8 @@
 #include <tuple>
 #include <utility>
 
+#include "base/sort.hpp"
+
 namespace coterie::engine {
 
 namespace {
@@ -26,7 +28,7 @@ std::vector<std::string> activities::passive() const {
   std::vector<std::string> r;
   for (const auto id : passive_)
     if (of(id) == wire::member_activity::passive) r.push_back(all_.names.of(id));
-  std::ranges::sort(r);
+  sort_by(r);
   return r;
 }
 

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/shell_word.hpp"
+#include "base/sort.hpp"
 #include "kernel/leader/leader_gossip.hpp"
 #include "kernel/leader/parts.hpp"
 #include "kernel/members/broken_links.hpp"
@@ -32,7 +33,7 @@ using name_list = std::vector<std::string>;
 void add_for(name_list names, wire::conditions& all, wire::condition_code code, std::string_view summary,
              std::string remedy) {
   if (names.empty()) return;
-  std::ranges::sort(names);
+  sort_by(names);
   auto text = fmt::format(fmt::runtime(summary), wire::some_names(names));
   all.push_back(wire::make_condition(code, std::move(text), std::move(remedy), std::move(names)));
 }
@@ -400,7 +401,7 @@ void cluster_health::add_gossiped_state(wire::conditions& all) const {
   add_for(std::move(lagging), all, "replication_lag", "replication to {} is more than 10 s behind",
           "check its links, disk and CPU; coterie members shows the lag");
   for (auto& [obstacle, names] : outdated_by_obstacle) {
-    std::ranges::sort(names);
+    sort_by(names);
     const auto* verbs = names.size() == 1 ? "is outdated, and waits" : "are outdated, and wait";
     all.push_back(wire::make_condition("node_outdated",
                                        fmt::format("{} {} for {}", wire::some_names(names), verbs, obstacle),

@@ -8,6 +8,8 @@
 
 #include <fmt/format.h>
 
+#include "base/sort.hpp"
+
 namespace coterie::engine {
 
 namespace {
@@ -201,7 +203,7 @@ wire::comparison_info comparisons::evaluate() const {
     result.members.push_back(std::move(m));
   }
   if (!result.is_running) judge_groups(groups, result.members);
-  std::ranges::stable_sort(result.members, {}, &wire::compared_member::name);
+  sort_by(result.members, &wire::compared_member::name);
   return result;
 }
 

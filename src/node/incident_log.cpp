@@ -8,6 +8,8 @@
 
 #include <fmt/format.h>
 
+#include "base/sort.hpp"
+
 namespace coterie::engine {
 
 namespace {
@@ -50,7 +52,7 @@ void incident_log::on_conditions(const wire::conditions& all, instant now) {
   for (auto& [code, group] : groups) {
     auto& open = open_.try_emplace(code, open_condition{now}).first->second;
     if (group.front().is("forming") && now - open.since < usual_forming_time) continue;
-    std::ranges::stable_sort(group, std::greater(), &wire::condition::level);
+    sort_by(group, &wire::condition::level, std::greater());
     if (std::ranges::equal(group, open.logged, {}, essence_of, essence_of)) continue;
     const auto level = group.front().level == wire::severity::critical ? log_level::error : log_level::warn;
     const auto* prefix = open.logged.empty() ? "" : "changed: ";

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "base/shell_word.hpp"
+#include "base/sort.hpp"
 #include "services/clients/clients.hpp"
 #include "services/journals/journals.hpp"
 
@@ -53,7 +54,7 @@ void keep_worst(std::vector<journal_lag>& all, std::size_t max) {
     return std::tuple_cat(std::tuple(l.is_stopped, -l.retention_used, ~l.cursor.behind),
                           std::tie(l.journal, l.cursor.consumer, l.cursor.instance));
   };
-  std::ranges::sort(all, {}, rank);
+  sort_by(all, rank);
   all.erase(std::ranges::unique(all, {}, rank).begin(), all.end());
   std::set<std::pair<std::string, bool>> seen;
   std::vector<journal_lag> worst, others;

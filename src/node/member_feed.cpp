@@ -5,6 +5,8 @@
 #include <tuple>
 #include <utility>
 
+#include "base/sort.hpp"
+
 namespace coterie::engine {
 
 namespace {
@@ -125,7 +127,7 @@ void member_feed::send(wire::membership_change change, const wire::member_info& 
 void member_feed::send_snapshots() {
   wire::membership_event snapshot;
   for (const auto& [id, m] : known_) snapshot.members.push_back(m);
-  std::ranges::stable_sort(snapshot.members, {}, &wire::member_info::name);
+  sort_by(snapshot.members, &wire::member_info::name);
   for (const auto id : newcomers_) ctx_.reply(id, snapshot, false);
   subscribers_.merge(newcomers_);
 }

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/sort.hpp"
 #include "services/clients/client_lists.hpp"
 #include "services/clients/clients.hpp"
 #include "services/jobs/job_lists.hpp"
@@ -102,7 +103,7 @@ void overview::ask_others() {
   std::vector<node_id> others;
   for (const auto& m : all_.members.members())
     if (m.info.id != ctx_.self && m.state == swim::member_state::alive) others.push_back(m.info.id);
-  std::ranges::sort(others);
+  sort_by(others);
   std::rotate(others.begin(), std::ranges::upper_bound(others, last_asked_), others.end());
   if (others.size() > max_asked) others.resize(max_asked);
   for (const auto id : others) all_.links.send(last_asked_ = id, wire::services_question{});
@@ -159,7 +160,7 @@ void overview::add_locks(wire::services_info& out, const machine::machine& m) {
     if (waits) shown.push_back(&l->second);
     return !waits;
   });
-  std::ranges::stable_sort(shown, std::greater(), [](const auto* l) { return l->waiters.size(); });
+  sort_by(shown, [](const auto* l) { return l->waiters.size(); }, std::greater());
   for (auto l = all.begin(); l != all.end() && shown.size() < max_shown; ++l)
     if (!contended_.contains(l->first)) shown.push_back(&l->second);
   shown.resize(std::min(shown.size(), max_shown));
@@ -185,7 +186,7 @@ void overview::add_journals(wire::services_info& out, const replica& r) const {
   std::vector<const journal_lag*> behind;
   for (const auto& lag : lags)
     if (lag.cursor.behind != 0 || lag.cursor.has_gap) behind.push_back(&lag);
-  std::ranges::stable_sort(behind, std::greater(), &journal_lag::retention_used);
+  sort_by(behind, &journal_lag::retention_used, std::greater());
   std::map<std::string_view, wire::journal_info> shown;
   const auto show = [&](const machine::journal_record& j) {
     shown.try_emplace(j.name, wire::journal_info{j.name, j.count, j.last, {}});

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/sort.hpp"
 #include "kernel/leader/parts.hpp"
 namespace coterie::engine {
 
@@ -47,7 +48,7 @@ wire::conditions own_conditions::list() const {
     all.push_back(wire::make_condition("forged_gossip", last + ": the message was dropped",
                                        "check whether the cluster key has leaked"));
   // Gossip has only the first condition of each code, which must be the most severe one.
-  std::ranges::stable_sort(all, {}, [](const wire::condition& c) {
+  sort_by(all, [](const wire::condition& c) {
     return std::pair(wire::rank_of_condition(c.code), c.level != wire::severity::critical);
   });
   return all;

@@ -5,6 +5,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/sort.hpp"
 #include "node/protocol.hpp"
 #include "render/items.hpp"
 
@@ -47,9 +48,9 @@ json queues(const std::vector<wire::queue_info>& all) {
   constexpr std::size_t most_shown = 200;
   std::vector<const wire::queue_info*> shown;
   for (const auto& q : all) shown.push_back(&q);
-  std::ranges::stable_sort(shown, std::greater(), [](const wire::queue_info* q) {
-    return std::tuple(!q->warning.empty(), q->aside > 0, q->length());
-  });
+  sort_by(
+      shown, [](const wire::queue_info* q) { return std::tuple(!q->warning.empty(), q->aside > 0, q->length()); },
+      std::greater());
   shown.resize(std::min(shown.size(), most_shown));
   return array_of(shown, [](const wire::queue_info* q) { return to_json(*q); });
 }

@@ -12,6 +12,7 @@
 
 #include "base/assert.hpp"
 #include "base/big_endian.hpp"
+#include "base/sort.hpp"
 #include "machine/check.hpp"
 #include "net/control_place.hpp"
 #include "net/endpoint.hpp"
@@ -147,7 +148,7 @@ result<void> ask_peers(const driver_options& o, const net::transport_options& ne
   if (running->empty()) return {};
   std::vector<std::string> addresses;
   for (const auto& at : *running) addresses.push_back(at.str());
-  std::ranges::sort(addresses);
+  sort_by(addresses);
   // This code keeps the systemd unit from trying again until the voters happen to be down.
   return fail(
       errc::held,

@@ -12,6 +12,7 @@
 #include <openssl/x509v3.h>
 
 #include "base/assert.hpp"
+#include "base/sort.hpp"
 #include "base/text_encoding.hpp"
 #include "secure/certificate_parts.hpp"
 #include "secure/derive.hpp"
@@ -74,7 +75,7 @@ std::vector<validity> validities_of(const std::vector<x509>& chain, const std::v
   }
   for (const auto& c : trusted)
     if (!is_among(c, chain)) others.push_back(validity_of(c.get(), certificate_role::other_ca, t.authorities.name));
-  std::ranges::stable_sort(others, {}, &validity::ends);
+  sort_by(others, &validity::ends);
   others.resize(std::min(others.size(), max_other_cas));
   all.insert(all.end(), others.begin(), others.end());
   return all;

@@ -4,6 +4,7 @@
 #include <cmath>
 #include <utility>
 
+#include "base/sort.hpp"
 #include "swim/membership.hpp"
 
 namespace coterie::swim {
@@ -133,7 +134,7 @@ std::vector<node_id> membership::nearest_helpers(const record& target) {
     const auto& place = roster_.find(id)->m.place;
     return distance(roster_.find(self_)->m.place, place) + distance(place, target.m.place);
   };
-  std::ranges::stable_sort(drawn, {}, way);
+  sort_by(drawn, way);
   if (drawn.size() > options_.helpers) drawn.resize(options_.helpers);
   return drawn;
 }

@@ -18,6 +18,7 @@
 
 #include "base/big_endian.hpp"
 #include "base/hash.hpp"
+#include "base/sort.hpp"
 #include "calendar/schedule.hpp"
 #include "zones/tzif.hpp"
 
@@ -69,7 +70,7 @@ std::vector<std::string> names_in(const fs::path& folder) {
     }
   };
   look(look, "", 1);
-  std::ranges::sort(names);
+  sort_by(names);
   return names;
 }
 

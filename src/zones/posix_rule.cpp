@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/sort.hpp"
+
 namespace coterie::zones {
 namespace {
 
@@ -127,9 +129,7 @@ std::vector<calendar::transition> posix_rule::changes(std::chrono::year first, s
     all.push_back({instant(daylight->ends.in(y), daylight->offset), standard});
     all.push_back({instant(daylight->begins.in(y), standard), daylight->offset});
   }
-  std::ranges::stable_sort(all, [&](const auto& a, const auto& b) {
-    return a.at != b.at ? a.at < b.at : a.offset == standard && b.offset != standard;
-  });
+  sort_by(all, [&](const auto& t) { return std::pair(t.at, t.offset != standard); });
   return all;
 }
 

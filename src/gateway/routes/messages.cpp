@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "base/hash.hpp"
+#include "base/sort.hpp"
 #include "gateway/exchange.hpp"
 #include "gateway/routes/table.hpp"
 #include "machine/check.hpp"
@@ -91,7 +92,7 @@ void listen(exchange& x) { x.start<message_lines>(); }
 /// Omits nodes without a handler. An instance that has handlers on several nodes keeps one result, a reply if possible.
 void keep_one_per_instance(std::vector<wire::node_answer>& all) {
   std::erase_if(all, [](const auto& a) { return a.what == wire::answer_kind::nobody; });
-  std::ranges::sort(all, {}, [](const auto& a) { return std::tie(a.instance, a.what, a.node); });
+  sort_by(all, [](const auto& a) { return std::tie(a.instance, a.what, a.node); });
   const auto repeated = std::unique(all.begin(), all.end(), [](const auto& a, const auto& b) {
     return !a.instance.empty() && a.instance == b.instance;
   });
@@ -106,7 +107,7 @@ void ask(exchange& x) {
              if (const auto* one = get_if<wire::node_answer>(&r)) all.push_back(*one);
              if (!last) return;
              if (each_instance) keep_one_per_instance(all);
-             std::ranges::sort(all, {}, [](const auto& a) { return std::tie(a.node, a.instance); });
+             sort_by(all, [](const auto& a) { return std::tie(a.node, a.instance); });
              json items;
              for (const auto& one : all) {
                auto j = render::to_json(one);

@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "base/sort.hpp"
+
 namespace coterie::engine {
 
 namespace {
@@ -36,7 +38,7 @@ clock_report look_at_clocks(const raft::core& c, const times& now, double rate_e
     const auto error = p.clock->error_at(now.boot, rate_error);
     look(p.id, at(p.clock->offset - error), at(p.clock->offset + error));
   }
-  std::ranges::sort(r.wrong, {}, &wrong_clock::id);
+  sort_by(r.wrong, &wrong_clock::id);
   return r;
 }
 

@@ -6,6 +6,7 @@
 #include <set>
 #include <tuple>
 
+#include "base/sort.hpp"
 #include "kernel/leader/fitness.hpp"
 
 namespace coterie::engine {
@@ -143,7 +144,7 @@ std::vector<lead_candidate> rank_leaders(const health_table& table) {
   }
   // A voter that cannot follow the leader is not ready, which matters more than a zone or an operator's choice.
   for (auto& c : ranking) c.is_eligible = c.is_eligible && links.voters_cut_off(c.id) == fewest_cut_off;
-  std::ranges::sort(ranking, {}, [&](const lead_candidate& c) {
+  sort_by(ranking, [&](const lead_candidate& c) {
     const bool ranks_last = c.id != table.self && is_impaired(table[c.id]);
     return std::tuple(!c.is_eligible, !c.is_in_lead_zone, ranks_last, c.latency.value_or(duration::max()), c.id);
   });
@@ -166,7 +167,7 @@ std::vector<node_id> fallback_leaders(const health_table& table, const std::vect
     const bool is_better = theirs != own && (theirs == handicap::none || own == handicap::links_and_disk);
     return !is_stopping && !(lives(table[id]) && is_better);
   });
-  std::ranges::stable_sort(voters, {}, [&](node_id id) {
+  sort_by(voters, [&](node_id id) {
     return std::tuple(!lives(table[id]), handicap_of(table, id), std::ranges::find(ranking, id, &lead_candidate::id));
   });
   return voters;

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/sort.hpp"
 #include "kernel/members/health_report.hpp"
 
 namespace coterie::engine {
@@ -116,7 +117,7 @@ std::vector<faulty_link> faulty_links(const swim::membership& members, const raf
       out.push_back({members.find(ends.first), members.find(ends.second), fault, causes_back.contains(fault),
                      causes_back.empty(), stops_log});
   }
-  std::ranges::stable_sort(out, {}, [](const faulty_link& l) { return std::tie(l.from->info.name, l.to->info.name); });
+  sort_by(out, [](const faulty_link& l) { return std::tie(l.from->info.name, l.to->info.name); });
   return out;
 }
 

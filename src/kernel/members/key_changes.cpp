@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/sort.hpp"
 #include "kernel/members/key_names.hpp"
 
 namespace coterie::engine {
@@ -66,7 +67,7 @@ bool key_changes::work(std::uint64_t id, change& c) {
   if (waits > 0) return true;
   wire::keys_changed out;
   for (auto& [who, p] : c.parts) out.nodes.push_back({p.name, p.said->outcome, std::move(p.said->why)});
-  std::ranges::sort(out.nodes, {}, &wire::node_keys::node);
+  sort_by(out.nodes, &wire::node_keys::node);
   ctx_.reply(c.call, std::move(out));
   return false;
 }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/limit_kind.hpp"
+#include "base/sort.hpp"
 #include "services/clients/client_states.hpp"
 #include "services/clients/clients.hpp"
 #include "services/jobs/jobs.hpp"
@@ -126,7 +127,7 @@ client_polls::selection client_polls::select(const poll& p) const {
         missed.push_back({d.id, fence, machine::work_outcome::handed_back});
     if (!missed.empty()) out.missed.push_back({name, std::move(missed)});
   }
-  std::ranges::stable_sort(out.entries, {}, [](const auto& e) { return e.second->fence; });
+  sort_by(out.entries, [](const auto& e) { return e.second->fence; });
   std::size_t count = 0;
   for (; count < out.entries.size() && out.size < wire::largest_item; ++count)
     out.size += wire::item_overhead + out.entries[count].second->size;

@@ -10,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include "base/sort.hpp"
 #include "services/jobs/due.hpp"
 #include "services/jobs/jobs.hpp"
 #include "services/jobs/placement.hpp"
@@ -68,7 +69,7 @@ void add_jobs_without(std::string_view what, const char* remedy, const machine::
       ids.emplace_back(job->second);
   }
   if (count == 0) return;
-  std::ranges::sort(ids);
+  sort_by(ids);
   all.push_back(wire::make_condition("job_without_runner",
                                      fmt::format("no active node or instance has {} of the job{} {}", what,
                                                  count == 1 ? "" : "s", wire::some_names(ids, count)),
@@ -143,7 +144,7 @@ void add_jobs_behind_hung_handlers(const machine::machine& m, wall_time now, wir
       if (++count <= max_collected_jobs) ids.emplace_back(job->second);
   }
   if (count == 0) return;
-  std::ranges::sort(ids);
+  sort_by(ids);
   const std::vector<std::string> names(hosts.begin(), hosts.end());
   all.push_back(wire::make_condition(
       "job_behind_hung_handler",

@@ -7,6 +7,7 @@
 
 #include "base/big_endian.hpp"
 #include "base/hash.hpp"
+#include "base/sort.hpp"
 
 namespace coterie::engine {
 
@@ -22,7 +23,7 @@ std::vector<cache_agreement::digest> cache_agreement::own() const {
   all_.bus.each_settings([&](const std::string& name, const std::set<std::uint64_t>& settings) {
     all.push_back({short_hash(name), static_cast<std::uint32_t>(*settings.begin()), settings.size() > 1});
   });
-  std::ranges::sort(all);
+  sort_by(all);
   if (all.size() > max_told) all.resize(max_told);
   return all;
 }

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/limit_kind.hpp"
+#include "base/sort.hpp"
 #include "base/traceparent.hpp"
 #include "machine/check.hpp"
 #include "services/queues/types.hpp"
@@ -38,7 +39,7 @@ void fit_failure(std::vector<failure_part>& parts, const limits& max) {
     cut(part.message, max.error_bytes);
     stacks.push_back(&part.stack);
   }
-  std::ranges::stable_sort(stacks, {}, [](const std::string* stack) { return stack->size(); });
+  sort_by(stacks, [](const std::string* stack) { return stack->size(); });
   for (std::size_t i = 0; i < stacks.size(); ++i) cut(*stacks[i], left / (stacks.size() - i));
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/big_endian.hpp"
+#include "base/sort.hpp"
 #include "kernel/rows.hpp"
 
 namespace coterie::engine {
@@ -31,7 +32,7 @@ std::vector<read_id> entry_texts::fetch(context& ctx, disk_reader& owner, const 
   std::size_t count = 0;
   for (std::size_t total = 0; count < cards.size() && total < bytes_per_fetch; ++count) total += cards[count]->size;
   cards.resize(count);
-  std::ranges::sort(cards, {}, &machine::entry_card::id);
+  sort_by(cards, &machine::entry_card::id);
 
   std::vector<read_id> started;
   for (auto next = cards.begin(); next != cards.end() && started.size() < reads_per_fetch;) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/sort.hpp"
 #include "machine/check.hpp"
 #include "services/queues/queue_rows.hpp"
 #include "services/queues/queues.hpp"
@@ -94,7 +95,7 @@ void queue_lists::on_read(const read_done& r) {
       p.out.entries.push_back(entry_of(card.mapped(), std::move(*text)));
   }
   if (!p.unread.empty()) return;
-  std::ranges::sort(p.out.entries, {}, &wire::queue_entry::id);
+  sort_by(p.out.entries, &wire::queue_entry::id);
   ctx_.reply(it->first, std::move(p.out));
   pages_.erase(it);
 }

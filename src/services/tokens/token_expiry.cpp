@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "base/sort.hpp"
 #include "base/time_text.hpp"
 #include "services/tokens/tokens.hpp"
 
@@ -33,7 +34,7 @@ std::vector<wire::token_expiry> token_expiries(const machine::machine& m, wall_t
 void add_token_conditions(const machine::machine& m, wall_time now, wire::conditions& all) {
   auto due = token_expiries(m, now);
   std::erase_if(due, [&](const auto& t) { return now + notice_period(t) < t.ends; });
-  std::ranges::stable_sort(due, {}, [&](const auto& t) { return std::chrono::abs(t.ends - now); });
+  sort_by(due, [&](const auto& t) { return std::chrono::abs(t.ends - now); });
   for (const bool has_expired : {false, true}) {
     std::vector<std::string> ids, dated;
     for (const auto& t : due)

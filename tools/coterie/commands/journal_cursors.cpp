@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "base/sort.hpp"
 #include "commands.hpp"
 #include "commands/instance.hpp"
 #include "connection/restarts.hpp"
@@ -49,7 +50,7 @@ std::string lag_text(const wire::node_cursor& c) {
 
 std::string largest_lags(std::vector<wire::node_cursor> cursors) {
   constexpr std::size_t shown = 3;
-  std::ranges::sort(cursors, {}, [](const wire::node_cursor& c) {
+  sort_by(cursors, [](const wire::node_cursor& c) {
     return std::tuple_cat(std::tuple(!c.has_gap, ~c.behind), std::tie(c.instance, c.node, c.consumer));
   });
   std::string text;
@@ -75,7 +76,7 @@ std::vector<wire::node_cursor> cursors_of(const std::string& journal, client& no
     x.behind = page.list.size() + page.behind;
     x.is_estimate = false;
   }
-  std::ranges::sort(all, {}, [&](const wire::node_cursor& x) {
+  sort_by(all, [&](const wire::node_cursor& x) {
     return std::tuple_cat(std::tuple(x.node != status.node, x.consumer.empty()),
                           std::tie(x.instance, x.node, x.consumer));
   });

@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "base/sort.hpp"
 #include "commands.hpp"
 #include "connection/documents.hpp"
 #include "connection/node_view.hpp"
@@ -189,7 +190,7 @@ std::string members_overview(const json& selected) {
   std::string text;
   for (const auto& [state, count] : counts) text += fmt::format("{}{} {}", text.empty() ? "" : ", ", count, state);
   std::vector<json> sorted(selected.begin(), selected.end());
-  std::ranges::stable_sort(sorted, {}, [](const json& m) {
+  sort_by(sorted, [](const json& m) {
     const auto state = text_at(m, "state");
     return std::tuple(state == "left", state == "alive", flag_at(m, "stopped"), value_at(m, "conditions").empty(),
                       value_at(m, "broken_links").empty());
@@ -244,7 +245,7 @@ int cluster_voters(const common& c) {
     if (!role.empty() && (role != "observer" || text_at(m, "state") != "left")) listed.push_back(std::move(m));
   }
   // Voters come first, then standbys, and then observers by their depth in the relay tree.
-  std::ranges::stable_sort(listed, {}, [](const json& m) {
+  sort_by(listed, [](const json& m) {
     return std::pair(wire::parse_state<wire::member_role>(text_at(m, "role")), number_at(m, "depth"));
   });
   if (c.as_json) {

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/sort.hpp"
 #include "commands.hpp"
 #include "run/manifests.hpp"
 #include "shell/output.hpp"
@@ -78,7 +79,7 @@ int plugin_list(const common& c) {
     }
     if (!set.known) unknown.insert(unknown.end(), set.nodes.begin(), set.nodes.end());
   }
-  for (auto& [plugin, nodes] : all) std::ranges::sort(nodes);
+  for (auto& [plugin, nodes] : all) sort_by(nodes);
   if (c.as_json) {
     json list = json::array();
     for (const auto& [plugin, nodes] : all)

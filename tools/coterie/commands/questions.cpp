@@ -13,6 +13,7 @@
 
 #include <fmt/format.h>
 
+#include "base/sort.hpp"
 #include "commands.hpp"
 #include "connection/restarts.hpp"
 #include "coterie/messages.hpp"
@@ -33,7 +34,7 @@ std::vector<wire::node_answer> answers_to(client node, const wire::ask_nodes& q,
     if (const auto* f = get_if<failure>(&a->what)) raise(*f);
     if (auto* one = get_if<wire::node_answer>(&a->what)) all.push_back(std::move(*one));
     if (!a->last) continue;
-    std::ranges::sort(all, {}, &wire::node_answer::node);
+    sort_by(all, &wire::node_answer::node);
     return all;
   }
   throw command_error(timed_out, fmt::format("no answer within {} ms: see coterie status", patience.count()));

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/sort.hpp"
 #include "shell/output.hpp"
 #include "shell/wrap.hpp"
 
@@ -48,7 +49,7 @@ std::string summary_line(const findings& all) {
 }  // namespace
 
 std::string report_of(findings all) {
-  std::ranges::stable_sort(all, std::greater(), &finding::result);
+  sort_by(all, &finding::result, std::greater());
   std::size_t check_width = 0;
   for (const auto& f : all) check_width = std::max(check_width, f.check.size());
   std::string text;

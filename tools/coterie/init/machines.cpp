@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/sort.hpp"
 #include "settings/seeds.hpp"
 #include "settings/toml.hpp"
 #include "shell/output.hpp"
@@ -177,7 +178,7 @@ bool planned_machine::is_founder() const { return std::ranges::count(seeds, at) 
 std::vector<std::string> planned_machine::certificate_hosts() const {
   auto hosts = api_names;
   hosts.insert(hosts.end(), {name, at.host});
-  std::ranges::sort(hosts);
+  sort_by(hosts);
   hosts.erase(std::unique(hosts.begin(), hosts.end()), hosts.end());
   return hosts;
 }
@@ -220,7 +221,7 @@ std::vector<planned_machine> read_machines(const std::filesystem::path& director
       refuse_machine(fmt::format("{}: {}", file, e.what()));
     }
   }
-  std::ranges::sort(all, {}, &planned_machine::name);
+  sort_by(all, &planned_machine::name);
   return all;
 }
 
@@ -258,7 +259,7 @@ void add_machines(std::vector<planned_machine>& all, const init_options& o) {
   }
   const auto earlier = std::span(all).first(existing > 0 ? existing : all.size());  // Founders list each other.
   for (auto& m : std::span(all).subspan(existing)) m.seeds = seeds_for(m.at, earlier);
-  std::ranges::sort(all, {}, &planned_machine::name);
+  sort_by(all, &planned_machine::name);
 }
 
 }  // namespace coterie::command

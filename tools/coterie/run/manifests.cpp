@@ -12,6 +12,7 @@
 
 #include <fmt/format.h>
 
+#include "base/sort.hpp"
 #include "base/time.hpp"
 #include "coterie/error.hpp"
 #include "coterie/files.hpp"
@@ -109,7 +110,7 @@ manifests read_all(const fs::path& folder) {
     files.push_back(it->path());
   }
   if (ec) throw command_error(failed, fmt::format("{} can't be read: {}", folder.string(), ec.message()));
-  std::ranges::sort(files);
+  sort_by(files);
   for (const auto& p : files) {
     const auto wrong = [&](std::string_view why) { all.wrong.push_back(fmt::format("{}: {}", p.string(), why)); };
     try {
