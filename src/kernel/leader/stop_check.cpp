@@ -10,7 +10,7 @@
 namespace coterie::engine {
 
 namespace {
-constexpr std::size_t max_callers = 1'000, max_questions = 1'000, max_held_probes = 10'000;
+constexpr std::size_t max_callers = 1'000, max_open_questions = 1'000, max_held_probes = 10'000;
 constexpr std::size_t max_probe_hops = 2;  // after the first voter
 constexpr duration question_repeat = 500ms, link_probe_period = 300ms, max_wait_for_quorum = 3s;
 // The leader waits two election timeouts for the voters, within these bounds. Slow disks lengthen the election timeout
@@ -105,7 +105,7 @@ void stop_check::forward(wire::gate_probe p) {
 
 // A question that is dropped here is repeated by its sender.
 void stop_check::on_question(node_id from, const wire::gate_question& asked) {
-  if (!k_.replica || !k_.replica->leading() || questions_.size() >= max_questions) return;
+  if (!k_.replica || !k_.replica->leading() || questions_.size() >= max_open_questions) return;
   if (std::ranges::any_of(questions_, [&](const question& q) { return q.from == from && q.id == asked.id; })) return;
   auto& core = k_.replica->core();
   const auto now = k_.ctx.now.steady;
