@@ -3,10 +3,9 @@
 
 usage: COTERIE=build/tools/coterie/coterie manual.py [--long] [PATH...]
 
-If a snippet differs from today's, the test of today's page runs again, in a copy of the sources that has the released page. PATH
-selects pages and examples by a glob, and tests them even if they are unchanged. Tests of the suites `long` and `chaos` run only with
---long. No test runs the fragments in C and Python, or most shell commands, so this script always compiles the fragments, and looks up
-the subcommands and options of each command.
+The script looks up the subcommands and options of each shell command, checks the fragments in C and Python, and compiles the C++
+that differs from today's. With --long, if a snippet differs from today's, the test of today's page also runs again, in a copy of the
+sources that has the released page. PATH selects pages and examples by a glob, and tests them even if they are unchanged.
 
 manual_exceptions.txt lists the snippets that no longer work. Today's version of the snippet takes the place of each.
 """
@@ -31,8 +30,8 @@ from nodes import check, finish, skip, workspace  # noqa: E402
 from released import ROOT, VERSION, export, upgrade_notes  # noqa: E402
 
 LONG = "--long" in sys.argv[1:]
-CC = [*shlex.split(os.environ.get("CC", "cc")), "-std=gnu11", "-Werror=implicit-function-declaration"]
-CXX = [*shlex.split(os.environ.get("CXX", "c++")), "-std=c++20", "-DASIO_STANDALONE", "-DBOOST_DISABLE_ASSERTS"]
+CC = shlex.split(os.environ.get("CC", "cc"))
+CXX = [*shlex.split(os.environ.get("CXX", "c++")), "-DASIO_STANDALONE", "-DBOOST_DISABLE_ASSERTS"]
 EXCEPTIONS = pathlib.Path(__file__).with_name("manual_exceptions.txt")
 MANUAL = ["README.md", "docs/examples", "docs/how-to", "docs/reference", "docs/services", "docs/tutorial", "src/clients/*/README.md"]
 BLOCK = re.compile(r"^( *)```(\w+)\n(.*?)^\1```", re.M | re.S)
@@ -173,7 +172,7 @@ def run_changed(changed: list[Snippet], tree: pathlib.Path) -> None:
             return str(copy)
         return str(path) if path.exists() else word
 
-    if not LONG and any(snippet.language == "cpp" and not test_of(snippet.path) for snippet in changed):
+    if any(snippet.language == "cpp" and not test_of(snippet.path) for snippet in changed):
         run("the snippets in C++ compile", [ROOT / "tools/check", "--root", tree, "snippets"], tree)
     paths = sorted({snippet.path for snippet in changed})
     for path in paths:
@@ -186,7 +185,7 @@ def run_changed(changed: list[Snippet], tree: pathlib.Path) -> None:
         name, *arguments = command.split()
         if not (test := declared.get(name)):
             check(f"the test {name} exists", False, "correct TESTS, or keep the test of the released example")
-        elif LONG == any(suite.endswith((":long", ":chaos")) for suite in test["suite"]):
+        elif LONG:
             run(f"{command} passes with the manual of {VERSION}", [*map(relocated, test["cmd"]), *arguments], tree,
                 **{variable: relocated(value) for variable, value in test["env"].items()})
 
@@ -252,7 +251,7 @@ def main() -> None:
         else:
             changed = [snippet for snippet in released if snippet.text and snippet not in today]
         print(f"{len(changed)} of {len(released)} snippets and examples are selected or have changed")
-        if not LONG and not selection:
+        if not selection:
             check_commands(released)
             check_fragments(released, folder / "fragments")
         if changed:

@@ -4,7 +4,7 @@ test('released_headers', files('headers.py'), suite: 'contract', timeout: 300)
 # Changes of the schemas keep released data readable, or fail tools/check.
 test('released_schemas', files('schemas.py'), suite: 'contract', timeout: 300)
 
-# The names, the clients and the manual of the previous release keep working. Only the suite `long` repeats the slow tests of
+# The names, the clients and the manual of the previous release keep working. Only the suite `long` repeats the tests of
 # its pages.
 if is_variable('coterie_command')
   released_environment = {'COTERIE': coterie_command.full_path(), 'CXX': ' '.join(cpp.cmd_array())}
