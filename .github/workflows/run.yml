@@ -27,7 +27,9 @@ jobs:
           node-version: 26
       - uses: actions/cache@v6
         with:
-          path: ~/.cache/ccache
+          path: |
+            ~/.cache/ccache
+            ~/.cache/coterie
           key: ccache-${{ inputs.name }}-${{ github.sha }}
           restore-keys: ccache-${{ inputs.name }}-
       - if: contains(inputs.command, '--released')
