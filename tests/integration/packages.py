@@ -37,7 +37,7 @@ JARS = {f"coterie-{name}-{VERSION}": main_class for name, main_class in (
     ("spring", "coterie/spring/CoterieCacheManager"), ("testing", "coterie/testing/LocalCluster"))}
 NPM_BIN = f"coterie-bin-linux-{'x64' if os.uname().machine == 'x86_64' else 'arm64'}-{VERSION}.tgz"
 JAR_BIN = f"coterie-bin-linux-{os.uname().machine}-{VERSION}"
-PNPM = "pnpm@12.31.0"
+PNPM = "pnpm@12.32.0"
 ENVIRONMENT = {"PATH": "/home/user/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/home/user", "LC_ALL": "C.UTF-8", "COTERIE_DEVELOPMENT": "1"}
 
 
