@@ -19,7 +19,6 @@
 
 #include "base/hash.hpp"
 #include "base/little_endian.hpp"
-#include "base/sort.hpp"
 #include "store/descriptor_wait.hpp"
 #include "store/spare_descriptors.hpp"
 
@@ -202,7 +201,7 @@ result<void> write_ahead_log::recover(const reached& known, const finder& f) {
       fs::remove(x.path(), error);
   }
   if (error) return failed(directory_, error.value());
-  sort_by(segments_, &segment::first);
+  std::ranges::sort(segments_, {}, &segment::first);
   auto number = segments_.empty() ? 1 : std::min(segments_.front().first, known.tables + 1);
   const auto missing_to = [&](std::uint64_t last, bool essential) {
     const auto which =

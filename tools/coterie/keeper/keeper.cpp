@@ -65,11 +65,11 @@ class keeper {
 
   std::optional<int> take_request() {
     if (requests_ < 0) return std::nullopt;
-    unsigned char request = 0;
-    const auto size = ::recv(requests_, &request, 1, MSG_DONTWAIT);
+    unsigned char number = 0;
+    const auto size = ::recv(requests_, &number, 1, MSG_DONTWAIT);
     // The socket can outlive the owner, because a fork of the owner may have a copy of its end.
     if (size < 0 && errno == EAGAIN && ::getppid() == options_.owner) return std::nullopt;
-    if (size == 1) return request;
+    if (size == 1) return number;
     requests_ = -1;
     ::kill(-options_.command, SIGSTOP);  // The work ends now, however long it takes to find all of its processes.
     return SIGKILL;
