@@ -48,8 +48,9 @@ def look(c, fact, name):
     if "text" in fact:
         return out == fact["answer"], out
     now = json.loads(out)
-    if words[:2] == ["journal", "consumers"]:  # This is the upgrade step for a script that wants one node's consumers.
-        now = [row for row in now if row.get("node", name) == name and row["name"] != "-"]
+    if words[:2] == ["journal", "consumers"] and not any("node" in row for row in fact["answer"]):
+        # Releases before 2.0.0 listed only the node's own named consumers.
+        now = [row for row in now if row["node"] == name and row["name"] != "-"]
     return alike(now, fact["answer"]) if fact.get("shape") else same(now, fact["answer"], fact.get("among", False)), now
 
 

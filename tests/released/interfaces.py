@@ -68,8 +68,10 @@ def removed_in(interface: str) -> list[str]:
 
 
 def is_removed_from_api(path: tuple[str, ...]) -> bool:
-    """The row of an enumeration's value must also name its field, because other fields may have the same value."""
+    """A row must also name the field of an enumeration's value, and the route of any part of one, because others may have the same name."""
     names = [path[-3], path[-1]] if path[-2] == "enum" else [path[-1]]
+    if path[0] == "paths":
+        names.append(path[1].replace("{name}", "NAME"))
     return any(all(f"`{name}`" in row for name in names) for row in removed_in("HTTP"))
 
 

@@ -342,8 +342,9 @@ TEST_CASE("transactions: keys, queues, journals and the delivery change together
 TEST_CASE("transactions: in a log below its feature level, a used idempotency key only skips its entry", "[queues]") {
   queue_world w({}, level_with::failing_duplicates - 1);
   const step_kv step{.entries = {{"q", with_key("k"), true}}};
-  CHECK(w.send(step).ids == ids{1});
-  CHECK(w.send(step).ids == ids{1});
+  const auto first = w.send(step);
+  REQUIRE(first.ok());
+  CHECK(w.send(step).ids == first.ids);
   w.duty(raise_level{level_with::failing_duplicates});
   CHECK(w.send(step).code == errc::exists);
 }
