@@ -116,7 +116,7 @@ need_packages() { # PACKAGES...
 }
 
 # By itself, clang uses the libstdc++ of the distribution's GCC, which may be too old.
-clang_options() { printf -- '--gcc-install-dir=%q' "$(dirname "$(${CXX-c++} -print-libgcc-file-name)")"; }
+clang_options() { printf -- '--gcc-install-dir=%q' "$(dirname "$(${CXX:-c++} -print-libgcc-file-name)")"; }
 
 # Debian's Node.js is too old, so these tools do not install it.
 need_node() {
