@@ -15,7 +15,7 @@ FILES = {
     ".gitignore": "/build\n",
     "src/first.cpp": "#include <cstdint>\n",
     "src/old.cpp": "std::int8_t exempt_until_it_changes;\nint  *unformatted = 0;\n",
-    "script.py": "import os\n",
+    "script.py": "import os\nif True:\n    print()\nprint()\n",
     "src/shared.hpp": "#pragma once\n#include <cstdint>\n",
     "src/middle.hpp": '#pragma once\n#include "shared.hpp"\n',
     "src/user.cpp": '#include "middle.hpp"\nstd::int8_t used;\n',
@@ -54,7 +54,7 @@ class Repository:
 
     def commit(self) -> str:
         self.git("add", "--all")
-        self.git("commit", "--message=change")
+        self.git("commit", "--allow-empty", "--message=change")
         return self.git("rev-parse", "HEAD")[:12]
 
     def push(self) -> str:
@@ -88,6 +88,11 @@ def main(repository: Repository) -> None:
     repository.expect("an uncommitted correction passes", 0)
     repository.git("restore", "src")
     repository.expect("but not for its commit", 1, pushed, "use nullptr")
+    repository.write("notes.txt", "")
+    repository.commit()
+    repository.expect("a local commit after it is checked alone", 0)
+    repository.push()
+    repository.expect("but does not excuse it on main", 1, pushed, "use nullptr")
     repository.write("src/first.cpp", "#include <cstdint>\nint* first = nullptr;\n")
     pushed = repository.push()
 
@@ -97,8 +102,8 @@ def main(repository: Repository) -> None:
     repository.write("src/old.cpp", "#include <cstdint>\n" + FILES["src/old.cpp"] + "int  added;\n")
     repository.expect("a changed line must be formatted", 1, "src/old.cpp:4:4: error: code should be clang-formatted")
     repository.git("restore", "src")
-    repository.write("script.py", "if True:\n" + FILES["script.py"])
-    repository.expect("a script that flake8 cannot parse fails", 1, "script.py:2: E999")
+    repository.write("script.py", FILES["script.py"].replace("    print()\n", ""))
+    repository.expect("a deletion after which flake8 cannot parse a script fails", 1, "script.py:3: E999")
     repository.git("restore", "script.py")
     repository.write("src/first.cpp", "#include <cstdint>\nint* first = nullptr;\nvoid exempt_until_it_changes();\n")
     repository.expect("so does an error of clang-tidy outside the changed lines", 1, "src/old.cpp:1: error: redefinition", "0 failed")
