@@ -41,7 +41,7 @@ static coterie_node* start_node(const char* directory, int index, char* const ad
   must(coterie_options_set(options, "seeds", seeds));
   must(coterie_options_set(options, "session-ttl", "2s"));
   must(coterie_options_set(options, "call-timeout", "60s"));
-  coterie_node* node = NULL;
+  coterie_node* node = nullptr;
   must(coterie_node_start(options, &node));
   coterie_options_free(options);
   return node;
@@ -85,9 +85,9 @@ int main(int argc, char** argv) {
   sem_t started, finished;
   sem_init(&started, 0, 0);
   sem_init(&finished, 0, 0);
-  coterie_subscription *first_worker = NULL, *second_worker = NULL;
+  coterie_subscription *first_worker = nullptr, *second_worker = nullptr;
   must(coterie_queue_work(victim, "mail", 1, never_finish, &started, &first_worker));
-  number_of(coterie_queue_add(victim, "mail", "welcome", "ann", 3, NULL, NULL, 0));
+  number_of(coterie_queue_add(victim, "mail", "welcome", "ann", 3, nullptr, nullptr, 0));
   sem_wait(&started);
 
   must(coterie_node_stop(victim, 0)); /* Without time to hand anything over, this is a crash to the others. */

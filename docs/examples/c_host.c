@@ -38,7 +38,7 @@ int main(int argc, char** argv) {
   must(coterie_options_set(options, "bind", "127.0.0.1:0"));
   must(coterie_options_set(options, "data", argc > 1 ? argv[1] : "shop-home"));
   must(coterie_options_set(options, "bootstrap", "single"));
-  coterie_node* node = NULL;
+  coterie_node* node = nullptr;
   must(coterie_node_start(options, &node));
   coterie_options_free(options);
   if (number_of(coterie_node_wait_ready(node, 20000)) == 0) return 1;
@@ -53,9 +53,9 @@ int main(int argc, char** argv) {
 
   sem_t sent;
   sem_init(&sent, 0, 0);
-  coterie_subscription* worker = NULL;
+  coterie_subscription* worker = nullptr;
   must(coterie_queue_work(node, "shop.mail", 4, send_mail, &sent, &worker));
-  number_of(coterie_queue_add(node, "shop.mail", "welcome", "ann", 3, NULL, NULL, 0));
+  number_of(coterie_queue_add(node, "shop.mail", "welcome", "ann", 3, nullptr, nullptr, 0));
   sem_wait(&sent);
 
   coterie_subscription_free(worker);

@@ -53,14 +53,14 @@ typedef struct table {
 static product* find(table* t, const char* name) {
   for (size_t i = 0; i < t->count; ++i)
     if (strcmp(t->rows[i].name, name) == 0) return &t->rows[i];
-  return NULL;
+  return nullptr;
 }
 
 /* Returns 0, or ENOSPC if the table is full. */
 static int store(table* t, const char* name, const char* price) {
   product* p = find(t, name);
-  if (p == NULL && t->count == max_products) return ENOSPC;
-  if (p == NULL) p = &t->rows[t->count++];
+  if (p == nullptr && t->count == max_products) return ENOSPC;
+  if (p == nullptr) p = &t->rows[t->count++];
   snprintf(p->name, text_size, "%s", name);
   snprintf(p->price, text_size, "%s", price);
   return 0;
@@ -72,33 +72,31 @@ static const char* index_path;
 
 static void load_index(table* t) {
   FILE* file = fopen(index_path, "rb");
-  if (file == NULL || fread(t, sizeof *t, 1, file) != 1) memset(t, 0, sizeof *t);
-  if (file != NULL) fclose(file);
+  if (file == nullptr || fread(t, sizeof *t, 1, file) != 1) memset(t, 0, sizeof *t);
+  if (file != nullptr) fclose(file);
 }
 
 /* Replaces the file atomically, unless `error` is already set. Returns what a callback of the feed must return. */
 static int save_index(const table* t, int error, char* why) {
   char part[4096];
   snprintf(part, sizeof part, "%s.part", index_path);
-  FILE* file = error == 0 ? fopen(part, "wb") : NULL;
-  if (error == 0 && (file == NULL || fwrite(t, sizeof *t, 1, file) != 1 || fflush(file) != 0 ||
+  FILE* file = error == 0 ? fopen(part, "wb") : nullptr;
+  if (error == 0 && (file == nullptr || fwrite(t, sizeof *t, 1, file) != 1 || fflush(file) != 0 ||
                      fsync(fileno(file)) != 0 || rename(part, index_path) != 0))
     error = errno;
-  if (file != NULL) fclose(file);
+  if (file != nullptr) fclose(file);
   if (error != 0) snprintf(why, 1000, "%.900s cannot be updated: %s", index_path, strerror(error));
   return error;
 }
 
-static int index_position(void* user, uint64_t* position, char* why) {
-  (void)user, (void)why;
+static int index_position(void*, uint64_t* position, char*) {
   table t;
   load_index(&t);
   *position = t.position;
   return 0;
 }
 
-static int index_add(void* user, const coterie_entry* entries, size_t count, char* why) {
-  (void)user;
+static int index_add(void*, const coterie_entry* entries, size_t count, char* why) {
   table t;
   load_index(&t);
   int error = 0;
@@ -107,8 +105,7 @@ static int index_add(void* user, const coterie_entry* entries, size_t count, cha
   return save_index(&t, error, why);
 }
 
-static int index_rebuild(void* user, uint64_t position, const coterie_stop* stop, char* why) {
-  (void)user;
+static int index_rebuild(void*, uint64_t position, const coterie_stop* stop, char* why) {
   fputs("rebuilding the index\n", stderr);
   table t = {.position = position};
   coterie_kv_pages* pages;
@@ -137,30 +134,29 @@ static table cache;
 static coterie_subscription* invalidations;
 static uint64_t invalidation_count;
 
-/* Discards one product, or all of them if `name` is NULL. */
+/* Discards one product, or all of them if `name` is null. */
 static void discard(const char* name) {
   pthread_mutex_lock(&cache_mutex);
   ++invalidation_count;
-  product* p = name != NULL ? find(&cache, name) : NULL;
-  if (name == NULL) cache.count = 0;
-  if (p != NULL) *p = cache.rows[--cache.count];
+  product* p = name != nullptr ? find(&cache, name) : nullptr;
+  if (name == nullptr) cache.count = 0;
+  if (p != nullptr) *p = cache.rows[--cache.count];
   pthread_mutex_unlock(&cache_mutex);
 }
 
-static void on_invalidation(void* user, const coterie_invalidation* event) {
-  (void)user;
-  discard(event->scope == COTERIE_CACHE_KEY ? event->name : NULL);
+static void on_invalidation(void*, const coterie_invalidation* event) {
+  discard(event->scope == COTERIE_CACHE_KEY ? event->name : nullptr);
 }
 
 /* ---- Commands */
 
 static int get_price(const char* name, const char* key) {
   pthread_mutex_lock(&cache_mutex);
-  const product* hit = coterie_cache_is_fresh(invalidations) ? find(&cache, name) : NULL;
-  const product cached = hit != NULL ? *hit : (product){"", ""};
+  const product* hit = coterie_cache_is_fresh(invalidations) ? find(&cache, name) : nullptr;
+  const product cached = hit != nullptr ? *hit : (product){"", ""};
   const uint64_t count_before_load = invalidation_count;
   pthread_mutex_unlock(&cache_mutex);
-  if (hit != NULL) {
+  if (hit != nullptr) {
     printf("%s (cached)\n", cached.price);
     return COTERIE_OK;
   }
@@ -192,7 +188,7 @@ static int set_price(const char* name, const char* key, const char* price) {
   return code;
 }
 
-static int list_prices(void) {
+static int list_prices() {
   table t;
   load_index(&t);
   for (size_t i = 0; i < t.count; ++i) printf("%s=%s ", t.rows[i].name, t.rows[i].price);
@@ -201,7 +197,7 @@ static int list_prices(void) {
 }
 
 static int set_retention(const char* milliseconds) {
-  const int code = finish(coterie_journal_set_retention(node, PRICES, strtoll(milliseconds, NULL, 10)));
+  const int code = finish(coterie_journal_set_retention(node, PRICES, strtoll(milliseconds, nullptr, 10)));
   if (code == COTERIE_OK) puts("ok");
   return code;
 }
@@ -227,39 +223,36 @@ static void answer(const char* line) {
 /* ---- The cluster job, the members and the node's state */
 
 /* One instance of the cluster runs this for each scheduled time. */
-static int report(void* user, const coterie_run* run, const coterie_stop* stop, char* message) {
-  (void)user, (void)stop;
+static int report(void*, const coterie_run* run, const coterie_stop*, char* message) {
   table t;
   load_index(&t);
   char line[64];
   snprintf(line, sizeof line, "%" PRId64 ": %zu products", run->scheduled, t.count);
-  if (finish(coterie_journal_append(node, "shop.reports", "count", line, strlen(line), NULL)) == COTERIE_OK)
+  if (finish(coterie_journal_append(node, "shop.reports", "count", line, strlen(line), nullptr)) == COTERIE_OK)
     return COTERIE_RUN_SUCCESS;
   snprintf(message, 256, "%s", coterie_why());
   return COTERIE_RUN_FAILED;
 }
 
-static void on_members(void* user, int event, const coterie_member* const* members, size_t count) {
-  (void)user;
+static void on_members(void*, int event, const coterie_member* const* members, size_t count) {
   const char* what = event == COTERIE_MEMBER_SNAPSHOT    ? "is known"
                      : event == COTERIE_MEMBER_JOINED    ? "has joined"
                      : event == COTERIE_MEMBER_LEFT      ? "has left"
                      : event == COTERIE_MEMBER_FAILED    ? "has failed"
                      : event == COTERIE_MEMBER_RECOVERED ? "has recovered"
-                                                         : NULL;
-  for (size_t i = 0; i < count && what != NULL; ++i) fprintf(stderr, "member %s %s\n", members[i]->name, what);
+                                                         : nullptr;
+  for (size_t i = 0; i < count && what != nullptr; ++i) fprintf(stderr, "member %s %s\n", members[i]->name, what);
 }
 
 /* Without its node, the instance would serve a stale index forever. It exits, so that a supervisor restarts it. */
-static void on_state(void* user, int state) {
-  (void)user;
+static void on_state(void*, int state) {
   if (state != COTERIE_NODE_STOPPED && state != COTERIE_NODE_LEFT && state != COTERIE_NODE_FAILED) return;
   fprintf(stderr, "the node has ended (%s): %s\n", coterie_node_state_name(state), coterie_node_end_reason(node));
   _Exit(1);
 }
 
 /* Every instance schedules the job, which updates an existing one. This also waits until the cluster has a quorum. */
-static void schedule_report(void) {
+static void schedule_report() {
   coterie_job* job = coterie_job_new();
   must(coterie_job_text(job, "runner", "report"));
   must(coterie_job_number(job, "every", 1000));
@@ -272,26 +265,26 @@ static void schedule_report(void) {
 
 int main(int argc, char** argv) {
   index_path = argc > 1 ? argv[1] : "shop.index";
-  setvbuf(stdout, NULL, _IOLBF, 0);
+  setvbuf(stdout, nullptr, _IOLBF, 0);
   coterie_options* options = coterie_options_new();
   must(coterie_options_read_environment(options));
   must(coterie_node_start(options, &node));
   coterie_options_free(options);
 
   coterie_subscription *states, *members, *runner;
-  must(coterie_node_watch_state(node, on_state, NULL, &states));
-  must(coterie_node_watch_members(node, on_members, NULL, &members));
-  must(coterie_cache_watch(node, PRICES, 0, on_invalidation, NULL, &invalidations));
-  must(coterie_job_runner(node, "report", report, NULL, &runner));
+  must(coterie_node_watch_state(node, on_state, nullptr, &states));
+  must(coterie_node_watch_members(node, on_members, nullptr, &members));
+  must(coterie_cache_watch(node, PRICES, 0, on_invalidation, nullptr, &invalidations));
+  must(coterie_job_runner(node, "report", report, nullptr, &runner));
   const coterie_index index = {.position = index_position, .add = index_add, .rebuild = index_rebuild};
   coterie_index_feed* feed;
-  must(coterie_index_feed_start(node, PRICES, &index, NULL, &feed));
+  must(coterie_index_feed_start(node, PRICES, &index, nullptr, &feed));
   must(finish(coterie_node_wait_ready(node, 60000)));
   schedule_report();
   if (coterie_index_feed_wait_current(feed, 30000) != COTERIE_OK)
     fprintf(stderr, "starting with an index that may be stale: %s\n", coterie_why());
 
-  for (char line[256]; fgets(line, sizeof line, stdin) != NULL;) answer(line);
+  for (char line[256]; fgets(line, sizeof line, stdin) != nullptr;) answer(line);
 
   coterie_subscription_free(states); /* From here on, the end of the node is expected. */
   must(coterie_node_stop(node, 10000));

@@ -166,8 +166,9 @@ def host_programs(root):
     shutil.copy(SOURCE / "docs/examples/c_host.c", home)
     shutil.copytree(SOURCE / "tests/guest/shipped", home / "go")
     check_host(root, "the C++ reference's program runs", COMPILE, "./a.out")
-    check_host(root, "a C program runs without an rpath", "cc c_host.c $(pkg-config --cflags --libs-only-L coterie) -lcoterie -o c_host",
-               "./c_host shop-data", "welcome: ann")
+    for compiler in ["cc"] + ["/usr/bin/gcc -Dnullptr=NULL"] * os.path.exists("/usr/bin/gcc"):  # Debian's compiler lacks that part of C23.
+        check_host(root, f"a C program from {compiler} runs without an rpath",
+                   f"{compiler} c_host.c $(pkg-config --cflags --libs-only-L coterie) -lcoterie -o c_host", "./c_host shop-data", "welcome: ann")
     if shutil.which("go"):
         check_host(root, "a Go program runs", "cd go; go build -o shop",
                    "COTERIE_NODE_DATA=shop-data COTERIE_NODE_BIND=127.0.0.1:0 COTERIE_NODE_BOOTSTRAP=single go/shop", "start 1")

@@ -265,8 +265,15 @@ def older_libstdcxx() -> list[str]:
     return [] if status != 0 and "compile with GCC 16" in said[0] else [f"libstdc++ 15 is not refused: {said}"]
 
 
+def c_header() -> list[str]:
+    """Returns a finding unless coterie.h is C99, which binding generators can read."""
+    command = [*os.environ.get("CC", "cc").split(), "-std=c99", "-pedantic-errors", "-Wstrict-prototypes", "-Werror", "-fsyntax-only", f"-I{INCLUDE}"]
+    done = subprocess.run([*command, "-xc", "-"], input="#include <coterie/coterie.h>\n", capture_output=True, text=True, check=False)
+    return [] if done.returncode == 0 else [f"coterie.h is not C99: {done.stderr}"]
+
+
 def main() -> int:
-    wrong = older_libstdcxx() + durations_and_times() + removed_names()
+    wrong = older_libstdcxx() + c_header() + durations_and_times() + removed_names()
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         cases = [(header, option) for header in HEADERS for option in OTHERWISE]
         wrong += [what for what in pool.map(lambda case: refused(*case), cases) if what]
@@ -288,7 +295,7 @@ def main() -> int:
             wrong.append(f"{statement} warns: {told.get(line)}")
     for what in wrong:
         print(what)
-    print(f"{len(cases) + len(IGNORED) + len(REMOVED) + 3 - len(wrong)} passed, {len(wrong)} failed")
+    print(f"{len(cases) + len(IGNORED) + len(REMOVED) + 4 - len(wrong)} passed, {len(wrong)} failed")
     return 1 if wrong else 0
 
 
