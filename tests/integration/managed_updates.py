@@ -6,6 +6,7 @@ usage: COTERIE=path/to/coterie managed_updates.py [--timing] [PART...]
 
 import os
 import pathlib
+import re
 import shutil
 import signal
 import socket
@@ -138,7 +139,8 @@ def rolling(folder):
     version = subprocess.run([COTERIE, "--version"], capture_output=True, text=True).stdout.split()[-1]
     next_version = f"{version[:-1]}{(int(version[-1]) + 1) % 10}"
     key = new_key(folder / "cluster.key")
-    (folder / "patched").write_bytes(pathlib.Path(COTERIE).read_bytes().replace(version.encode(), next_version.encode()))
+    own_version = b"(?<!OPENSSL_)" + re.escape(version.encode())
+    (folder / "patched").write_bytes(re.sub(own_version, next_version.encode(), pathlib.Path(COTERIE).read_bytes()))
     program = install(folder / "patched", folder)
     machines = Machines(folder, key_file="cluster.key")
 
