@@ -14,7 +14,7 @@ project('coterie', 'cpp',
 fs = import('fs')
 cpp = meson.get_compiler('cpp')
 if cpp.get_id() == 'gcc' and cpp.version().version_compare('<16')
-  error('coterie needs GCC 16 or later, but g++ is @0@: set CXX, or let tools/up install it from conda-forge'.format(cpp.version()))
+  error('coterie needs GCC 16 or later, but g++ is @0@: delete the build directory, and then set CXX or run tools/up'.format(cpp.version()))
 endif
 # With optimization, the last two warn falsely of code in std::optional and std::stable_sort.
 add_project_arguments('-Wshadow', '-Wconversion', '-Wno-sign-conversion', '-Wno-maybe-uninitialized', '-Wno-array-bounds', language: 'cpp')

@@ -12,6 +12,8 @@ on:
 jobs:
   run:
     runs-on: ${{ inputs.runner }}
+    env:
+      CCACHE_COMPILERCHECK: "%compiler% -v" # Each job installs the compiler again, with a new modification time.
     container:
       image: buildpack-deps:bookworm-scm
       options: --init --privileged # The chaos and package tests create namespaces.
