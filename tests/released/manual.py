@@ -4,8 +4,9 @@
 usage: COTERIE=build/tools/coterie/coterie manual.py [--long] [PATH...]
 
 The script looks up the subcommands and options of each shell command, checks the fragments in C and Python, and compiles the C++
-that differs from today's. With --long, if a snippet differs from today's, the test of today's page also runs again, in a copy of the
-sources that has the released page. PATH selects pages and examples by a glob, and tests them even if they are unchanged.
+examples and fragments that differ from today's. With --long, if a snippet differs from today's, the test of today's page also runs
+again, in a copy of the sources that has the released page. PATH selects pages and examples by a glob, and runs their tests even if
+they are unchanged.
 
 manual_exceptions.txt lists the snippets that no longer work. Today's version of the snippet takes the place of each.
 """
@@ -29,7 +30,7 @@ from installed import BUILD, told  # noqa: E402
 from nodes import check, finish, skip, workspace  # noqa: E402
 from released import ROOT, VERSION, export, upgrade_notes  # noqa: E402
 
-LONG = "--long" in sys.argv[1:]
+LONG = len(sys.argv) > 1
 CC = shlex.split(os.environ.get("CC", "cc"))
 CXX = [*shlex.split(os.environ.get("CXX", "c++")), "-DASIO_STANDALONE", "-DBOOST_DISABLE_ASSERTS"]
 EXCEPTIONS = pathlib.Path(__file__).with_name("manual_exceptions.txt")
