@@ -112,13 +112,13 @@ def main(repository: Repository) -> None:
     repository.write("src/middle.hpp", FILES["src/middle.hpp"] + "std::string name();\n")
     repository.expect("an uncommitted header with a missing include fails", 1, pushed, "src/middle.hpp does not compile alone")
     repository.write("src/middle.hpp", FILES["src/middle.hpp"] + "int size();\n")
-    checked = repository.commit()
+    repository.commit()
     repository.expect("local commits on main are checked since origin/main, with a header's users", 0, pushed, "2 files compiled")
 
     repository.git("switch", "--quiet", "--create", "topic")
     repository.write("src/shared.hpp", "#pragma once\n")
     repository.commit()
-    repository.expect("a source that loses an include fails, although the header has too many users to compile", 1, checked,
+    repository.expect("a source that loses an include fails, although the header has too many users to compile", 1, pushed,
                       "src/user.cpp does not compile alone", "1 failed; only a full default build checks")
 
 
