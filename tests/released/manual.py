@@ -76,7 +76,7 @@ extern const char* sku;
 extern __typeof__(functions.rebuild) rebuild;
 """
 PYTHON_NAMES = "import coterie\ncluster: coterie.Cluster\n"
-CLI_COMMAND = re.compile(r"(?:^|[|;&($]|\b(?:sudo(?: -u \w+)?|exec(?: \w+)?|npx|if|until|then|do)| --)\s*(?:[\w./~-]*/)?coterie +([a-z-].*)", re.M)
+CLI_COMMAND = re.compile(r"(?:^|[|;&($]|\b(?:sudo(?: -u \w+)?|exec(?: \w+)?|npx|if|until|then|do)\b| --)\s*(?:[\w./~-]*/)?coterie +([a-z-].*)", re.M)
 
 
 @dataclasses.dataclass(frozen=True)
