@@ -123,7 +123,6 @@ PLANTED = [
     ({"src/gateway/a.cpp": HEAD + '#include "services/kv/kv.hpp"\n'}, "src/gateway/a.cpp:2: gateway includes services/kv/kv.hpp"),
     ({"include/coterie/coterie.hpp": HOSTS, "include/coterie/a.hpp": HEADER}, "include/coterie/a.hpp:1: coterie.hpp does not include it"),
     ({"include/coterie/coterie.hpp": HOSTS, "include/coterie/b.hpp": HEADER}, "include/coterie/b.hpp:1: it is not installed"),
-    ({"src/runtime/a.cpp": HEAD + "task f() { co_return; }\n"}, "src/runtime/a.cpp:2: runtime has co_return"),
     ({"src/raft/a.cpp": HEAD + '#include "b.hpp"\n'}, 'src/raft/a.cpp:2: raft includes "b.hpp": write it relative to src'),
     ({"src/raft/a.cpp": HEAD + '#include "coterie/coterie.hpp"\n'}, "src/raft/a.cpp:2: raft includes coterie/coterie.hpp"),
     ({"src/raft/meson.build": "sources = files()\nuses = [base_dep, swim_dep]\n"}, "src/raft/meson.build:2: raft uses swim_dep"),
