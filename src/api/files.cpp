@@ -1,6 +1,7 @@
 // Files that are written whole or not at all: the C++ API of coterie/files.hpp. A file is a header of 32 bytes (magic,
 // the content's length, its XXH3-128; numbers big endian) and the content. The client libraries have no XXH3, so their
 // files have another magic and the first half of the SHA-256 instead.
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
@@ -54,11 +55,10 @@ bytes header_of(byte_view content) {
 }
 
 bytes client_header_of(byte_view content) {
-  auto b = to_bytes(client_magic);
-  put_big_endian(b, std::uint64_t{content.size()});
-  const auto sum = secure::sha_256_of(content);
-  b.insert(b.end(), sum.begin(), sum.end());
-  b.resize(header_size);
+  bytes b(header_size);
+  auto at = std::ranges::copy(as_bytes(client_magic), b.begin()).out;
+  at = std::ranges::copy(big_endian(std::uint64_t{content.size()}), at).out;
+  std::copy_n(secure::sha_256_of(content).begin(), b.end() - at, at);
   return b;
 }
 
