@@ -20,8 +20,8 @@ constexpr std::size_t max_old_members = 64;
 /// Returns the major and the minor number of a version, which determine its feature level.
 std::pair<unsigned, unsigned> series_of(std::string_view version) {
   std::pair<unsigned, unsigned> series;
-  const auto* const end = version.data() + version.size();
-  const auto* const dot = std::from_chars(version.data(), end, series.first).ptr;
+  const char *begin = version.data(), *end = begin + version.size();
+  const char* dot = std::from_chars(begin, end, series.first).ptr;
   if (dot != end) std::from_chars(dot + 1, end, series.second);
   return series;
 }
