@@ -15,7 +15,7 @@ FILES = {
     ".gitignore": "/build\n",
     "src/first.cpp": "#include <cstdint>\n",
     "src/old.cpp": "std::int8_t exempt_until_it_changes;\nint  *unformatted = 0;\n",
-    "script.py": "import os\nif True:\n    print()\nprint()\n",
+    "script.py": "import os\nimport sys\nif True:\n    print()\nprint(sys)\n",
     "src/shared.hpp": "#pragma once\n#include <cstdint>\n",
     "src/middle.hpp": '#pragma once\n#include "shared.hpp"\n',
     "src/user.cpp": '#include "middle.hpp"\nstd::int8_t used;\n',
@@ -103,7 +103,9 @@ def main(repository: Repository) -> None:
     repository.expect("a changed line must be formatted", 1, "src/old.cpp:4:4: error: code should be clang-formatted")
     repository.git("restore", "src")
     repository.write("script.py", FILES["script.py"].replace("    print()\n", ""))
-    repository.expect("a deletion after which flake8 cannot parse a script fails", 1, "script.py:3: E999")
+    repository.expect("a deletion after which flake8 cannot parse a script fails", 1, "script.py:4: E999")
+    repository.write("script.py", FILES["script.py"].replace("import sys\n", ""))
+    repository.expect("so does one that leaves a name undefined", 1, "script.py:4: F821")
     repository.git("restore", "script.py")
     repository.write("src/first.cpp", "#include <cstdint>\nint* first = nullptr;\nvoid exempt_until_it_changes();\n")
     repository.expect("so does an error of clang-tidy outside the changed lines", 1, "src/old.cpp:1: error: redefinition", "0 failed")
