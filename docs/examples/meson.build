@@ -18,17 +18,18 @@ if have_libcoterie
     suite: 'examples',
     timeout: 60,
   )
-  if add_languages('c', native: false, required: false)
-    c_host = executable('example_c_host', 'c_host.c', dependencies: [coterie_dep, dependency('threads')])
+  if add_languages('c', native: false, required: false) and meson.get_compiler('c').has_argument('-std=gnu23')
+    c_example = {'dependencies': [coterie_dep, dependency('threads')], 'c_args': '-std=gnu23'}
+    c_host = executable('example_c_host', 'c_host.c', kwargs: c_example)
     in_a_new_home = 'home=$(mktemp -d) && "$0" "$home" | grep -x "welcome: ann" && rm -r "$home"'
     test('example_c_host', find_program('sh'), args: ['-c', in_a_new_home, c_host], suite: 'examples', timeout: 60)
     test('example_c_crash_test', files('../../tests/guest/crash_example.py'),
-      args: executable('example_c_crash_test', 'c_crash_test.c', dependencies: [coterie_dep, dependency('threads')]),
+      args: executable('example_c_crash_test', 'c_crash_test.c', kwargs: c_example),
       env: {'PYTHONPATH': meson.project_source_root() / 'tests/integration'},
       suite: 'examples',
       timeout: 120,
     )
-    c_service = executable('example_c_service', 'c_service.c', dependencies: [coterie_dep, dependency('threads')])
+    c_service = executable('example_c_service', 'c_service.c', kwargs: c_example)
     if is_variable('coterie_command')
       test('example_c_service', files('../../tests/chaos/c_service.py'), args: c_service, suite: 'chaos',
         env: {'COTERIE': coterie_command.full_path()}, depends: coterie_command, timeout: 300)
