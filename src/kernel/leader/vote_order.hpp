@@ -15,7 +15,6 @@ namespace coterie::engine {
 
 using node_ids = std::vector<node_id>;
 
-
 /// How far a set of voters is from the goals of the placement. Voters that are down count like the others.
 struct misplaced_votes {
   /// The preferred zone needs one vote, or the majority if there are fewer than three zones, but no more votes than it
@@ -53,7 +52,6 @@ struct vote_rank {
   member_rank member;
   friend auto operator<=>(const vote_rank&, const vote_rank&) = default;
 };
-
 
 class vote_order {
  public:
