@@ -47,13 +47,12 @@ json schema_of(const shape& s) {
   return j;
 }
 
-json content_of(std::string_view types, const char* as_json = "application/json") {
+json content_of(std::string_view type, const char* as_json = "application/json") {
   auto j = json::object();
-  for (const auto type : parts_of(types, ' '))
-    if (type == "bytes" || type.starts_with("application/"))
-      j[type == "bytes" ? "application/octet-stream" : std::string(type)] = json::object();
-    else
-      j[as_json] = member("schema", schema_of(type));
+  if (type == "bytes" || type.starts_with("application/"))
+    j[type == "bytes" ? "application/octet-stream" : std::string(type)] = json::object();
+  else if (!type.empty())
+    j[as_json] = member("schema", schema_of(type));
   return j;
 }
 

@@ -32,7 +32,7 @@ struct route {
   std::string_view help;
   std::string_view options{};   ///< of shapes.hpp, with blanks between. All take timeout_ms, and `name` for theirs
   std::string_view required{};  ///< The options that must be present. `body` means that the body must not be empty.
-  std::string_view body{};      ///< a shape, `bytes`, both with a blank between, or a media type; empty = none
+  std::string_view body{};      ///< a shape, `bytes`, or a media type; empty = none
   std::string_view answer{};    ///< a type of shapes.hpp, `bytes`, or a media type; empty = none
   std::string_view lines{};     ///< the shapes in its stream, beside beats and the end
   unsigned status = 200;
